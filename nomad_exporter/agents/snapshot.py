@@ -371,6 +371,14 @@ class Snapshot(Struct, frozen=True):
         return self.region or self.agent.region
 
     @property
+    def node_id(self) -> str:
+        """The ID of the agent's node. Empty if the agent is no client, or if its ID is not known."""
+        if self.agent.is_discovered_client:
+            return self.agent.id
+        answer = self[SELF].answer
+        return answer.node_id if answer else ""
+
+    @property
     def server_region(self) -> RegionKey | None:
         """The region about which this server can be asked. None if the agent does not count as a server."""
         if self.server_answer is None:

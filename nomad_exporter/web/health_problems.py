@@ -20,7 +20,6 @@ from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.report import LEAST_SEVERITIES, PROBLEMS_QUESTION, ProblemsReason, report_problems
 from nomad_exporter.problems.selection import concerns_jobs
 from nomad_exporter.problems.situation.region_jobs import of_clusters
-from nomad_exporter.problems.situation.silent_clients import node_id_of
 from nomad_exporter.problems.traits import Area, Severity
 from nomad_exporter.web.health import json_response
 from nomad_exporter.web.health_jobs import STATUSES, parse_selection, single_value
@@ -103,7 +102,7 @@ def _select_machines(site: Site, request: Request, now: Instant) -> _Machines | 
     snapshots = [entry.snapshot for entry in select_agents(site, request, now, polled)] if polled else []
     return _Machines(
         agents={snapshot.agent.key for snapshot in snapshots},
-        node_ids={*map(node_id_of, snapshots), *(node.id for node in nodes)},
+        node_ids={*(snapshot.node_id for snapshot in snapshots), *(node.id for node in nodes)},
         has_clients=bool(nodes) or any(Role.CLIENT in snapshot.known_roles for snapshot in snapshots),
     )
 

@@ -23,7 +23,6 @@ from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
 from nomad_exporter.http_server.http import HTTPError, Request
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.situation.expected_agents import find_unjudged
-from nomad_exporter.problems.situation.silent_clients import node_id_of
 from nomad_exporter.web.site import Entries, Site
 
 _E = TypeVar("_E", bound=StrEnum)
@@ -60,7 +59,7 @@ def with_agent_labels(site: Site, request: Request, now: Instant) -> Request:
     labels = {name: snapshot.agent.name for name, snapshot in found.items()}
     for _, judged in nodes_of(site, clusters, now):
         node = judged.node
-        if node.name in found and node.id != node_id_of(found[node.name]):
+        if node.name in found and node.id != found[node.name].node_id:
             labels.pop(node.name, None)  # A client that is not polled has this name, too.
     parameters = {**request.query_params, "agent": [labels.get(name, name) for name in names]}
     return replace(request, query=urlencode(parameters, doseq=True, errors="replace"))

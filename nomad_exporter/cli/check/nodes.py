@@ -32,7 +32,6 @@ from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.output.reports.remedy import Remedy
-from nomad_exporter.problems.situation.silent_clients import node_id_of
 
 _NOTED = (NodeCondition.LOST, NodeCondition.DISCONNECTED, NodeCondition.INELIGIBLE, NodeCondition.DRAINING)
 """The conditions that get a note, the worst first."""
@@ -97,7 +96,7 @@ def explain_unpolled(question: Question, nodes: ListedNodes, name: str) -> Verdi
 
 def note_lines(nodes: ListedNodes, names: Collection[str], polled: Iterable[Snapshot] = ()) -> Iterator[str]:
     """Yield a line for each kind of node that needs attention. With ``names``, only these nodes count."""
-    responding = {node_id_of(each) for each in polled if each[HEALTH].answer and not each.other_agent}
+    responding = {each.node_id for each in polled if each[HEALTH].answer and not each.other_agent}
     for region, listed in nodes.items():
         missing = _select(listed.with_condition(*MISSING, NodeCondition.VANISHED), names)
         cut_off = {judged.node.name for judged in missing if judged.node.id in responding}

@@ -22,7 +22,7 @@ from nomad_exporter.problems.kinds import REBOOT, SILENCES, Kind
 from nomad_exporter.problems.problem import About, Problem, Since, since_instant, since_last_change
 from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
 from nomad_exporter.problems.situation.region_nodes import last_known_nodes
-from nomad_exporter.problems.situation.silent_clients import Silence, node_id_of
+from nomad_exporter.problems.situation.silent_clients import Silence
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import Severity
 
@@ -164,7 +164,7 @@ def about_agent(snapshot: Snapshot) -> About:
     return About(
         member=named_by.name if named_by else "",
         is_only_client=snapshot.known_roles == {Role.CLIENT},
-        node_id=node_id_of(snapshot),
+        node_id=snapshot.node_id,
     )
 
 

@@ -27,7 +27,6 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem, Since, as_last_seen, since_last_change
 from nomad_exporter.problems.situation.cut_off_clients import CutOffClient
 from nomad_exporter.problems.situation.region_nodes import NodesGap
-from nomad_exporter.problems.situation.silent_clients import node_id_of
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import Severity
 
@@ -148,7 +147,7 @@ def _unlisted_clients(region: RegionKey, situation: Situation, read_at: float) -
     """Yield the loss of each cut-off client without a node. It has never registered, or Nomad has removed the node."""
     for client in _cut_off_in(region, situation):
         snapshot = client.judged_agent.snapshot
-        node_id = node_id_of(snapshot)
+        node_id = snapshot.node_id
         if client.judged or not node_id or snapshot.may_be_server:
             continue
         since = since_last_change(situation.timeline_of_agent(client.judged_agent), situation.now)

@@ -18,7 +18,7 @@ from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.situation.cut_off_causes import explain_cut_off, tries_one_of
-from nomad_exporter.problems.situation.silent_clients import ServersOf, node_id_of
+from nomad_exporter.problems.situation.silent_clients import ServersOf
 
 CUT_OFF_REASONS = (VerdictReason.SERVERS_UNREACHABLE, VerdictReason.NOT_REGISTERED)
 """The reasons for which a client that reaches no server is not ready."""
@@ -67,7 +67,7 @@ def _examine(
 ) -> CutOffClient:
     snapshot = judged_agent.snapshot
     region = _find_region(snapshot, nodes, servers)
-    judged = nodes[region].by_id.get(node_id_of(snapshot)) if region else None
+    judged = nodes[region].by_id.get(snapshot.node_id) if region else None
     ready = judged_agent.verdicts[Question.READY]
     remedy = ready.remedy
     if is_rebuilt(snapshot):
@@ -92,7 +92,7 @@ def _find_region(
     regions = [region for region in nodes if region.cluster == client.agent.cluster]
     own = [region for region in regions if region.name == client.known_region]
     for region in (*own, *regions):
-        if node_id_of(client) in nodes[region].by_id:
+        if client.node_id in nodes[region].by_id:
             return region
     if own:
         return own[0]

@@ -19,7 +19,6 @@ from nomad_exporter.cluster.nodes.judge.texts import describe_node, node_remedy
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import RegionKey, unique_name
 from nomad_exporter.output.reports.report import CheckState, Report
-from nomad_exporter.problems.situation.silent_clients import node_id_of
 
 Nodes = Mapping[RegionKey, JudgedNodes]
 
@@ -93,7 +92,7 @@ def find_expected(
     for judged in judged_agents:
         snapshot = judged.snapshot
         # An agent that has never answered has told no ID.
-        node_id = node_id_of(snapshot) if snapshot.roles else ids_by_key.get(snapshot.agent.key, node_id_of(snapshot))
+        node_id = snapshot.node_id if snapshot.roles else ids_by_key.get(snapshot.agent.key, snapshot.node_id)
         if judged.verdicts[Question.READY].ok:
             is_counted = node_id not in missing
         else:

@@ -14,7 +14,6 @@ from nomad_exporter.cluster.regions.store import RegionStore
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.problems.situation.detection import find_detection
-from nomad_exporter.problems.situation.silent_clients import node_id_of
 
 
 def find_unproven_nodes(region: RegionKey, agents: Store[Any], regions: RegionStore[Any]) -> SilentNodes:
@@ -28,13 +27,13 @@ def find_unproven_nodes(region: RegionKey, agents: Store[Any], regions: RegionSt
         return {}
     snapshots = _agents_in(region, agents)
     unproven = [each for each in snapshots if _is_silent(each) and not detection.has_proven_heartbeats(each)]
-    names = {node_id_of(snapshot): snapshot.agent.name for snapshot in unproven if node_id_of(snapshot)}
+    names = {snapshot.node_id: snapshot.agent.name for snapshot in unproven if snapshot.node_id}
     if listing is None:
         return {node_id: SilentNode(name) for node_id, name in names.items()}
 
     unidentified = list(filter(_is_unidentified, unproven))
     if unidentified:
-        identified = {node_id_of(snapshot) for snapshot in snapshots}
+        identified = {snapshot.node_id for snapshot in snapshots}
         candidates = [node for node in listing.answer.current if node.id not in identified]
         names |= _guess_nodes(unidentified, candidates)
     listed = listing.answer.by_id
@@ -69,7 +68,7 @@ def _agents_in(region: RegionKey, agents: Store[Any]) -> list[Snapshot]:
 
 def _is_unidentified(snapshot: Snapshot) -> bool:
     """Return whether an agent has never answered, so that it may be the client of any node."""
-    return not snapshot.roles and not node_id_of(snapshot)
+    return not snapshot.roles and not snapshot.node_id
 
 
 def _is_silent(snapshot: Snapshot) -> bool:

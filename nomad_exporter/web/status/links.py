@@ -14,7 +14,6 @@ from nomad_exporter.http_server.http import Request
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.situation.silent_clients import node_id_of
 from nomad_exporter.web.route import Route
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.machines import Machine
@@ -187,7 +186,7 @@ class Links:
     def _to_node(self, region: RegionKey, node: Node) -> str:
         """Return the URL of a node's machine. Use the node ID if the agent of another machine has the same name."""
         entry = self.site.store.get(node.name, region.cluster)
-        is_name_taken = entry is not None and node_id_of(entry.snapshot) != node.id
+        is_name_taken = entry is not None and entry.snapshot.node_id != node.id
         return self._to_name(region, node.id if is_name_taken else node.name)
 
     def _to_name(self, region: RegionKey, name: str) -> str:

@@ -16,7 +16,6 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.situation.cut_off_clients import is_cut_off
 from nomad_exporter.problems.situation.failing_clients import failing_node_ids
 from nomad_exporter.problems.situation.region_nodes import last_known_nodes
-from nomad_exporter.problems.situation.silent_clients import node_id_of
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.situation.statuses import MachineStatus, agent_status, node_status
 
@@ -76,7 +75,7 @@ def find_machines(situation: Situation) -> list[Machine]:
     machines = []
     unidentified = []
     for judged_agent in situation.agents:
-        node_id = node_id_of(judged_agent.snapshot)
+        node_id = judged_agent.snapshot.node_id
         if node_id:
             machines.append(
                 _join(judged_agent, nodes.pop((judged_agent.snapshot.agent.cluster, node_id), None), situation)
