@@ -56,11 +56,11 @@ agents:
     role: both
 
 poll:
+  # With more than ten clients, the exporter polls the healthy ones less often, unless you set one of these intervals.
   # Interval between polls of /v1/agent/self and /v1/agent/members.
-  interval: 15s
-  # Interval between polls of /v1/agent/health. If you discover more than 1,000 clients, leave out both intervals.
-  # The exporter then polls healthy clients less often.
-  health_interval: 5s
+  #interval: 15s
+  # Interval between polls of /v1/agent/health.
+  #health_interval: 5s
   # Also poll the leader's autopilot health. The policy of the leader's token then needs operator:read.
   autopilot: false
   # Also monitor the jobs of each cluster. With discovery or a jobs token, this is the default.

@@ -166,7 +166,9 @@ class Poller:
     sources: Collection[AgentSource[Any]]
     """The enabled sources."""
     rests: Mapping[AgentSource[Any], float] = field(default_factory=dict)
-    """How long a discovered client may rest after a poll of each source. Empty unless the fleet is large."""
+    """How long a client may rest after a poll of each source. Empty if no client rests."""
+    has_large_fleet: bool = False
+    """Whether thousands of clients can fail at once, so that the failure of one client must cause no further work."""
     max_leader_contact: float = Thresholds.max_leader_contact
     """A server that has not heard from its leader for longer than this gives an outdated answer to ``self``."""
     on_changes: Callable[[Sequence[Event]], None]
@@ -203,15 +205,17 @@ class Poller:
         current = self._snapshot(agent)  # Polls of other sources may have ended meanwhile.
         reading = with_node_name(reading, current.node_name, wire.get, self.clock, self.seconds)
         reading = self._with_token(agent, wire, reading)
-        if self.rests and agent.is_discovered_client:
+        if self.rests and agent.is_client:
             reading = structs.replace(reading, rest=self.rests[source])
-        else:  # In a large fleet, thousands of clients can be cut off at once, and the requests would delay all polls.
+        is_one_of_thousands = self.has_large_fleet and agent.is_client
+        if not is_one_of_thousands:
             reading = with_rpc_error(reading, before[SELF].answer, wire.get, self.clock, self.seconds)
         if source is HEALTH and _may_be_from_other_process(current, reading):
             # Poll self before the health is recorded, so that no verdict joins the answers of two processes.
             self.poll(agent, SELF)
         changes = self.store.record(agent, reading)
-        if changes or not _is_routine(before, reading):
+        can_wait = is_one_of_thousands or _is_routine(before, reading)
+        if changes or not can_wait:
             self.on_changes(changes)
         self._follow_up(before, reading)
         if has_hung(reading, self.seconds):
@@ -281,9 +285,10 @@ def _is_routine(before: Snapshot, reading: Reading[Any]) -> bool:
     exporter would judge the whole fleet every second.
     """
     previous_answer = before[reading.source].answer
-    if reading.rest or reading.outcome == previous_answer:
+    if reading.outcome == previous_answer:
         return True
-    if not before.agent.is_discovered_client:
+    is_in_fleet = before.agent.is_discovered_client or before.rest > 0
+    if not is_in_fleet:
         return False
     return _has_timely_heartbeat(previous_answer) and _has_timely_heartbeat(reading.outcome)
 

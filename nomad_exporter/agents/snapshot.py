@@ -82,7 +82,7 @@ class Reading(Struct, Generic[A], frozen=True):
     """The Unix time that the agent's clock showed at some moment of the poll, rounded down to a second."""
 
     rest: float = 0.0
-    """By how many seconds the next poll may be later than usual. Only a client of a large fleet has a rest."""
+    """By how many seconds the next poll may be later than usual. Only a client of a fleet has a rest."""
 
     @property
     def ended(self) -> Instant:

@@ -82,7 +82,7 @@ class Exporter:
 
     ``dropped_lines`` returns how many lines the log has dropped. ``file_limit`` is the limit of open files of the
     process, and ``max_descriptor`` is the highest file descriptor that polls may use. ``notify`` sends a message to
-    systemd. ``on_fleet`` is called for each new fleet, and is told whether healthy clients are polled less often.
+    systemd. ``on_fleet`` is called for each new fleet, and is told whether that fleet is large.
     ``web_chain`` returns the certificates of the exporter's own port. Only the demo sets ``alert_speed`` and
     ``room_pause``.
     """
@@ -141,6 +141,7 @@ class Exporter:
             hasten=self._hasten_poll,
             interval_of=lambda source: usual_interval(source, self._fleet_config.poll),
             thresholds=lambda: self._fleet_config.thresholds,
+            is_fleet_large=lambda: self._fleet_config.poll.has_large_fleet,
         )
         self._fleet = Fleet(self._connect, self._build_poller, self._pacer)
         self._region_reader = RegionReader(
@@ -268,7 +269,7 @@ class Exporter:
                 self._replace_agents(config)
             elif self._discoveries:
                 # Equal agents can still have new registrations or certificates, because these are not compared.
-                self._agents.replace(config.agents, waits_for_clients=not config.has_large_fleet)
+                self._agents.replace(config.agents, waits_for_clients=not config.poll.has_large_fleet)
             self._replace_subjects(config)
             with self._polls_lock:
                 self._schedule.replace(self._scheduled_polls())
@@ -294,8 +295,8 @@ class Exporter:
             warn_of_file_limit(config, self._file_limit)
 
     def _replace_agents(self, config: Config) -> None:
-        self._on_fleet(config.has_large_fleet)
-        self._agents.replace(config.agents, waits_for_clients=not config.has_large_fleet)
+        self._on_fleet(config.poll.has_large_fleet)
+        self._agents.replace(config.agents, waits_for_clients=not config.poll.has_large_fleet)
         self._agents.render_with(_agent_renderer(config))
         self._fleet.apply(config)
         self._pacer.forget_removed()
@@ -319,7 +320,7 @@ class Exporter:
                 can_find_unproven_nodes,
                 agents=self._agents,
                 regions=self._regions,
-                has_large_fleet=config.has_large_fleet,
+                has_large_fleet=config.poll.has_large_fleet,
             )
             consul = self._fleet.consul.get if self._fleet.consul else None
             subjects += job_subjects(
@@ -360,6 +361,7 @@ class Exporter:
             seconds=config.poll.timeout,
             sources=_agent_sources(config),
             rests=find_rests(config.poll),
+            has_large_fleet=config.poll.has_large_fleet,
             max_leader_contact=config.thresholds.max_leader_contact,
             on_changes=self._watch.log_changes,
             on_behind=self._poll_again_soon,
@@ -388,7 +390,7 @@ class Exporter:
             web_chain=self._web_chain,
             record_of=self._recorder.record,
             problems_text=self._problems_text,
-            pacer=self._pacer if config.has_large_fleet else None,
+            pacer=self._pacer if config.poll.long_intervals else None,
             pausing_polls=self._workers.pausing,
             own_agent=config.own_agent,
             ui_urls=config.ui_urls,
@@ -416,7 +418,7 @@ class Exporter:
 
     def _follow_listing(self, listing: Listing[Any, Any]) -> None:
         self._watch.request_tick()
-        if listing.subject.source is NODES and self._fleet_config.has_large_fleet:
+        if listing.subject.source is NODES and self._fleet_config.poll.long_intervals:
             self._pacer.follow_nodes(listing.region, listing.answer.listed)
 
     def _poll_again_soon(self, server: Agent) -> None:

@@ -18,14 +18,14 @@ from nomad_exporter.nomad.sources import HEALTH, SELF, AgentSource
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
 
 BATCH_SIZE = 200
-"""How many clients of a large fleet get their first polls before the next clients do."""
+"""How many clients get their first polls before the next clients do."""
 
 
 class Fleet:
     """The transports and the scheduled polls of the agents in the configuration that was last applied.
 
     ``connect`` returns a new transport to an agent. ``build_poller`` returns the poller for a configuration.
-    The ``pacer`` chooses the intervals of the discovered clients.
+    The ``pacer`` chooses the intervals of the clients.
     """
 
     def __init__(
@@ -91,7 +91,7 @@ class Fleet:
     def _schedule_polls(
         self, agent: Agent, sources: Collection[AgentSource[Any]], poll: PollConfig
     ) -> list[ScheduledPoll]:
-        has_pace = agent.is_discovered_client and poll.long_intervals is not None
+        has_pace = agent.is_client and poll.long_intervals is not None
         target = (agent, has_pace)
         polls = []
         for source in sources:
@@ -156,7 +156,7 @@ def usual_interval(source: AgentSource[Any], poll: PollConfig) -> float:
 
 
 def find_rests(poll: PollConfig) -> Mapping[AgentSource[Any], float]:
-    """Return how long a discovered client may rest after a poll of each source. Empty unless the fleet is large."""
+    """Return how long a client may rest after a poll of each source. Empty if no client rests."""
     if poll.long_intervals is None:
         return {}
     return {

@@ -35,8 +35,8 @@ def log_intervals_of_clients(poll: PollConfig) -> None:
 def files_for(config: Config) -> int:
     """Return the limit of open files that is recommended for the agents of ``config``."""
     resting = 0
-    if config.has_large_fleet:
-        resting = sum(agent.is_discovered_client for agent in config.agents)
+    if config.poll.has_large_fleet:
+        resting = sum(agent.is_client for agent in config.agents)
     return needed_files(len(config.agents) - resting + min(resting, MAX_PLANNED_CLIENTS))
 
 

@@ -6,7 +6,7 @@
 - ``jobs/``: whether the jobs run as they should, and why not
 - ``drain/``: whether the services on a client could be rescheduled if the client were drained
 - ``room/``: which services would lack room if one client were lost
-- ``pace.py``: how often the clients of a very large fleet are polled
+- ``pace.py``: how often the clients of a fleet are polled
 
 To add a subject beside nodes and jobs:
 

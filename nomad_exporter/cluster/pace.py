@@ -1,4 +1,4 @@
-"""The pace of polls in a large fleet: a healthy client rests, and any other client is polled at the usual intervals.
+"""The pace of polls in a fleet: a healthy client rests, and any other client is polled at the usual intervals.
 
 A client *rests* for the time by which its polls are further apart than usual. Each reading says how long a rest may
 follow it (``Reading.rest``), so that verdicts and metrics do not take its answer for outdated meanwhile.
@@ -24,7 +24,7 @@ from nomad_exporter.nomad.agent import Agent, AgentKey, RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF, AgentSource
 
 MAX_TROUBLED = 250
-"""How many clients with trouble are polled at the usual intervals. With more of them, their intervals grow."""
+"""How many clients with trouble a large fleet polls at the usual intervals. With more of them, their intervals grow."""
 
 CHANGES_PER_SECOND = 50
 """How many clients are polled each second because the servers have reported a change of their nodes."""
@@ -52,6 +52,7 @@ class Pacer:
     """Decides how long each client waits for its next poll. Safe for threads.
 
     ``interval_of`` returns the usual interval of a source, and ``thresholds`` the thresholds of the verdicts.
+    ``is_fleet_large`` returns whether the exporter could not poll all clients at the usual intervals.
     """
 
     def __init__(
@@ -62,7 +63,9 @@ class Pacer:
         hasten: Hasten,
         interval_of: Callable[[AgentSource[Any]], float],
         thresholds: Callable[[], Thresholds],
+        is_fleet_large: Callable[[], bool],
     ) -> None:
+        self.is_fleet_large = is_fleet_large
         self._store = store
         self._clock = clock
         self._hasten = hasten
@@ -76,7 +79,7 @@ class Pacer:
     @property
     def has_mass_failure(self) -> bool:
         """Whether so many clients have trouble that their intervals grow."""
-        return len(self._troubled) > MAX_TROUBLED
+        return self.is_fleet_large() and len(self._troubled) > MAX_TROUBLED
 
     def interval(self, agent: Agent, source: AgentSource[Any]) -> float:
         """Return the interval that follows the newest poll of ``source``."""
@@ -86,9 +89,11 @@ class Pacer:
         if newest is None or not newest.rest or self._is_probed(agent.key, self._clock()):
             return usual
         with_rest = usual + newest.rest
-        if agent.key in self._troubled:
+        if agent.key not in self._troubled:
+            return with_rest
+        if self.has_mass_failure:
             return min(usual * self._overload(), with_rest)
-        return with_rest
+        return usual
 
     def review(self, agent: Agent, polled: AgentSource[Any]) -> None:
         """Find out after a poll whether a client has trouble. If so, also end the rest of its other source."""
@@ -137,13 +142,14 @@ class Pacer:
             self._hasten(snapshot.agent, source, max(0.0, self._seconds_until_due(snapshot, source, now)), True)
 
     def is_outdated(self, snapshot: Snapshot) -> bool:
-        """Return whether the polls of a probed client are older than they could be in a small fleet.
+        """Return whether the polls of a probed client are too old for an answer.
 
-        That is the case until the polls have ended that were due when the first probe ended the client's rest.
+        In a large fleet, that is the case until the polls have ended that were due when the first probe ended the
+        client's rest. In any other fleet, the last poll of health is only seconds old.
         """
         probes = self._probes.get(snapshot.agent.key)
         health = snapshot[HEALTH].last
-        if probes is None or health is None:
+        if probes is None or health is None or not self.is_fleet_large():
             return False
         if probes.newest.since(health.ended) > self._thresholds().stall_timeout:
             return True
@@ -217,7 +223,7 @@ def _affected_clients(
     return [
         snapshot.agent
         for snapshot in fleet
-        if (snapshot.agent.id in changed_ids or snapshot.agent.address.host in new_hosts)
+        if (snapshot.node_id in changed_ids or snapshot.agent.address.host in new_hosts)
         and snapshot.agent.cluster == region.cluster
         and _may_rest(snapshot)
     ]

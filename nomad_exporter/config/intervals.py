@@ -25,11 +25,14 @@ _ROUNDING_ERROR = 1e-9
 
 
 PACE_SETTINGS = ("interval", "health_interval", "client_health_interval", "max_age", "max_requests_per_second")
-"""If the user sets any of these, the exporter does not choose longer intervals for a large fleet."""
+"""If the user sets any of these, the exporter does not choose longer intervals for healthy clients."""
+
+LARGE_FLEET = 1_000
+"""A fleet with more clients than this is *large*. The exporter could not poll all of them at the usual intervals."""
 
 
 class LongIntervals(NamedTuple):
-    """The intervals of a healthy client, in seconds, if discovery has found more than so many ``clients``."""
+    """The intervals of a healthy client, in seconds, if the fleet has more than so many ``clients``."""
 
     clients: int
     health: float
@@ -37,7 +40,8 @@ class LongIntervals(NamedTuple):
 
 
 LONG_INTERVALS: Sequence[LongIntervals] = (
-    LongIntervals(clients=1_000, health=15.0, agent_self=60.0),
+    LongIntervals(clients=10, health=15.0, agent_self=15.0),
+    LongIntervals(clients=100, health=15.0, agent_self=60.0),
     LongIntervals(clients=2_000, health=30.0, agent_self=120.0),
     LongIntervals(clients=4_000, health=45.0, agent_self=180.0),
     LongIntervals(clients=7_000, health=60.0, agent_self=300.0),
@@ -57,7 +61,9 @@ class PollConfig:
     client_health_interval: float | None = None
     """The health interval of agents that are only clients. If it is None, they use ``health_interval``."""
     long_intervals: LongIntervals | None = None
-    """The intervals of a healthy client that discovery has found. None unless the fleet is large."""
+    """The intervals of a healthy client. None if the fleet is small, or if the user has set the pace."""
+    has_large_fleet: bool = False
+    """Whether there are ``long_intervals``, and more clients than ``LARGE_FLEET``."""
 
 
 def build_poll_config(settings: Settings) -> PollConfig:
@@ -78,10 +84,11 @@ def build_poll_config(settings: Settings) -> PollConfig:
     )
 
 
-def find_long_intervals(agents: Iterable[Agent]) -> LongIntervals | None:
-    """Return the intervals of a healthy client in a fleet of these ``agents``, or None if the fleet is not large."""
-    clients = sum(agent.is_discovered_client for agent in agents)
-    return next((row for row in reversed(LONG_INTERVALS) if clients > row.clients), None)
+def with_long_intervals(poll: PollConfig, agents: Iterable[Agent]) -> PollConfig:
+    """Return ``poll`` with the intervals of a healthy client in a fleet of these ``agents``."""
+    clients = sum(agent.is_client for agent in agents)
+    row = next((row for row in reversed(LONG_INTERVALS) if clients > row.clients), None)
+    return replace(poll, long_intervals=row, has_large_fleet=clients > LARGE_FLEET)
 
 
 def _timeout(settings: Settings) -> float:

@@ -81,7 +81,7 @@ def load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, co
         *warnings.about_external_url(settings, raw, file),
         *warnings.about_consul(settings, config.checks.consul, raw, file),
     )
-    return replace(
+    config = replace(
         config,
         warnings=all_warnings,
         own_agent=monitored.own_agent,
@@ -90,6 +90,7 @@ def load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, co
         file=raw.file,
         keys=file.keys,
     )
+    return config.with_pace()
 
 
 @_without_garbage_collection()

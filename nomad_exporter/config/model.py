@@ -13,7 +13,7 @@ from nomad_exporter.cluster.discovery.trust import Seed, needs_allow
 from nomad_exporter.cluster.nodes.judge.ephemeral import EphemeralNodes
 from nomad_exporter.config.checks import ChecksConfig, build_checks_config
 from nomad_exporter.config.errors import ConfigError
-from nomad_exporter.config.intervals import PollConfig, build_poll_config, find_long_intervals, limit_requests
+from nomad_exporter.config.intervals import PollConfig, build_poll_config, limit_requests, with_long_intervals
 from nomad_exporter.config.jobs import JobsConfig, build_jobs_config
 from nomad_exporter.config.parsers import ExternalUrl
 from nomad_exporter.config.settings import Settings
@@ -81,11 +81,6 @@ class Config:
     """The top-level keys that the file sets, as in ``File.keys``. The module ``reload`` says which keys must stay."""
 
     @property
-    def has_large_fleet(self) -> bool:
-        """Whether the fleet has so many discovered clients that the healthy ones are polled less often."""
-        return self.poll.long_intervals is not None
-
-    @property
     def ephemeral_nodes(self) -> EphemeralNodes:
         """The pools and classes whose machines are expected to vanish, in all clusters."""
         settings = self.settings
@@ -108,10 +103,14 @@ class Config:
             return self
         fleet = build_config(self.settings, agents)
         jobs = replace(self.jobs, max_age=fleet.jobs.max_age)
-        poll = fleet.poll
-        if not self.has_own_pace:
-            poll = replace(poll, long_intervals=find_long_intervals(agents))
-        return replace(self, agents=agents, poll=poll, jobs=jobs, thresholds=fleet.thresholds, warnings=fleet.warnings)
+        whole = replace(self, agents=agents, poll=fleet.poll, jobs=jobs, thresholds=fleet.thresholds)
+        return replace(whole.with_pace(), warnings=fleet.warnings)
+
+    def with_pace(self) -> Config:
+        """Return this configuration with the intervals of its healthy clients, unless the user has set the pace."""
+        if self.has_own_pace:
+            return self
+        return replace(self, poll=with_long_intervals(self.poll, self.agents))
 
 
 def build_config(

@@ -1,4 +1,4 @@
-"""Probes that name a client of a large fleet, whose last poll may be minutes old."""
+"""Probes that name a resting client. In a large fleet, its last poll may be minutes old."""
 
 from __future__ import annotations
 

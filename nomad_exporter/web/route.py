@@ -49,7 +49,7 @@ class Route:
     has_default_agent: bool = True
     """Whether a probe that selects nothing is about the agent beside which the exporter runs, if there is one."""
     ends_rests: bool = False
-    """Whether the clients that a request names need recent polls, even in a large fleet."""
+    """Whether the clients that a request names get the usual intervals for a while, even if they rest."""
     lane: str = ""
     """The name of the lane in which the handler runs. If empty, the handler runs on the event loop.
 

@@ -77,7 +77,7 @@ def _sections(site: Site, request: Request, now: Instant) -> Iterator[Section]:
         return
     judged_agents = [judged for judged, members in groups for _ in members]
     clusters = [cluster for cluster in judge_clusters(site, judged_agents, now) if cluster.is_polled]
-    if site.pacer and site.store.pending:
+    if site.store.pending and site.pacer and site.pacer.is_fleet_large():
         # Some clients of a large fleet have not been polled yet, so the numbers of clients would be too low.
         clusters = [replace(cluster, clients=None) for cluster in clusters]
     # Everything is taken from the stores first, so that a long scrape shows one moment.

@@ -44,7 +44,7 @@ class Site(Knowledge):
     """Returns the record of problems."""
     problems_text: ProblemsText = field(default_factory=ProblemsText)
     pacer: Pacer | None = None
-    """Is told which clients the probes ask about. None unless the fleet is large."""
+    """Is told which clients the probes ask about. None if no client rests."""
     pausing_polls: Callable[[], AbstractContextManager[None]] = nullcontext
     """Returns a context manager in which the polls of a large fleet's clients wait, for a few seconds at most."""
     own_agent: str = ""

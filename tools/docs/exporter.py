@@ -206,7 +206,7 @@ def long_intervals() -> str:
         (f"more than {row.clients:,}", durations.text(row.health), durations.text(row.agent_self))
         for row in LONG_INTERVALS
     ]
-    return format_table(("Discovered clients", "Interval of `/v1/agent/health`", "Interval of `/v1/agent/self`"), rows)
+    return format_table(("Clients", "Interval of `/v1/agent/health`", "Interval of `/v1/agent/self`"), rows)
 
 
 def limits() -> str:

@@ -29,6 +29,9 @@ from nomad_exporter.problems.traits import Severity
 ELECTION_SECONDS = 30.0
 """For how long an election can make an agent not ready."""
 
+SHORT_REST = 10.0
+"""The part of a client's rest that counts as silence if a server is monitored, so that no alert comes later for it."""
+
 _OUT_OF_REACH = "{names} cannot be reached by the exporter{place}"
 
 _IS_EPHEMERAL = "Its node is ephemeral, so it is expected to vanish."
@@ -70,13 +73,17 @@ def _is_dead(judged: JudgedAgent, situation: Situation) -> bool:
 def _verdict_problem(judged: JudgedAgent, verdict: Verdict, situation: Situation, *, are_all_dead: bool) -> Problem:
     snapshot = judged.snapshot
     kind = _find_kind(judged, situation.silence_of(judged))
+    region = situation.region_of(snapshot)
 
     since = since_last_change(situation.timeline_of_agent(judged), situation.now)
     silent = snapshot[HEALTH] if snapshot[HEALTH].failure else snapshot[SELF]
     if kind in SILENCES and silent.failure and silent.answered:
         # The timeline begins again when the agent goes from not ready to not live, but the fault is the same.
         # A client may have run until its rest ended. With an earlier start, a reboot would be confirmed as a fault.
-        since = since_instant(silent.answered + min(silent.rest, silent.age(situation.now)), situation.now)
+        rest = min(silent.rest, silent.age(situation.now))
+        if region in situation.nodes:
+            rest = max(0.0, rest - SHORT_REST)
+        since = since_instant(silent.answered + rest, situation.now)
 
     reason: VerdictReason | FailureReason = verdict.reason
     failures = [state.failure for state in snapshot.source_states if state.failure]
@@ -92,7 +99,6 @@ def _verdict_problem(judged: JudgedAgent, verdict: Verdict, situation: Situation
     is_out_of_reach = bool(verdict.finding) and is_unresponsive(snapshot) and not snapshot.other_agent
     own_title = _OUT_OF_REACH if is_out_of_reach else ""
 
-    region = situation.region_of(snapshot)
     return Problem(
         kind=kind,
         own_title=own_title,

@@ -100,7 +100,7 @@ def agent_facts(snapshot: Snapshot, leader: Snapshot | None, now: Instant) -> Ma
         facts["Exporter's token"] = _expiry(snapshot.token.expires, now)
     facts["Newest answers"] = _newest_answers(snapshot, now)
     if snapshot.rest:
-        facts["Polls"] = "less often than usual, because it is a healthy client of a large fleet"
+        facts["Polls"] = "less often than those of a server, while the client is healthy and no probe asks about it"
     return {label: text for label, text in facts.items() if text}
 
 

@@ -1,4 +1,4 @@
-"""The pace of polls in a large fleet. Twelve simulated clients get the intervals of a row of ``LONG_INTERVALS``."""
+"""The pace of polls in a fleet. Twelve simulated clients get the intervals of a fleet of any size."""
 
 from __future__ import annotations
 
@@ -18,12 +18,16 @@ from nomad_exporter.agents.poller import Poller
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.cluster import pace
 from nomad_exporter.config import intervals
-from nomad_exporter.config.intervals import LONG_INTERVALS, LongIntervals
+from nomad_exporter.config.intervals import LARGE_FLEET, LONG_INTERVALS
 from nomad_exporter.http_server.http import Response
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.problems.finders.nodes import REBOOT_SECONDS
+from nomad_exporter.problems.kinds import REBOOT
+from nomad_exporter.problems.watch.watch import TICK_SECONDS
 from nomad_exporter.web import resting_clients
 from nomad_exporter.web.responder import responder
 from nomad_sim.model.cluster import Cluster
+from nomad_sim.model.timing import Timing
 from nomad_sim.setup import Setup
 from tests.simulation.configuration import load_file
 from tests.simulation.datacenter import Datacenter
@@ -48,29 +52,34 @@ SLOW_HEARTBEATS = replace(TIMING, heartbeat_ttl=(400.0, 800.0), failover_heartbe
 """The heartbeats of 20,000 clients."""
 
 
-def intervals_of(clients: int) -> LongIntervals:
-    return [row for row in LONG_INTERVALS if clients > row.clients][-1]
-
-
 def client(name: str, number: int) -> Setup:
     return introduced(client_setup(name, f"{OWN_NETWORK}.{100 + number}", False), [SERVER])
 
 
-class Fleet:
-    """A server, the ``CLIENTS``, and an exporter that has discovered them. ``poll`` are its settings."""
+def listed(setup: Setup) -> dict[str, str]:
+    role = "server" if setup.server else "client"
+    return {"name": setup.name, "address": f"http://{address_of(setup)}", "role": role}
 
-    def __init__(self, folder: Path, poll: dict[str, str]) -> None:
+
+class Fleet:
+    """A server, the ``CLIENTS``, and an exporter that discovers or lists them. ``poll`` are its settings."""
+
+    def __init__(self, folder: Path, layout: str, timing: Timing, poll: dict[str, str]) -> None:
         setups = [SERVER, *(client(name, number) for number, name in enumerate(CLIENTS))]
-        self.cluster = Cluster(setups, SLOW_HEARTBEATS, 0, 0.0)
+        self.cluster = Cluster(setups, timing, 0, 0.0)
         self.cluster.advance(60.0)
         self.datacenter = Datacenter(History(), self.cluster)
         self.loop = Loop(60.0, self.datacenter.advance)
         self.requests: dict[tuple[str, str], list[float]] = defaultdict(list)
-        self.failures: dict[tuple[str, str], Failure] = {}
-        """How the requests to an agent for a path fail."""
-        seed = {"address": f"http://{address_of(SERVER)}"}
+        self.failures: dict[tuple[str, str] | str, Failure] = {}
+        """How the requests to an agent for a path fail, or all requests for a path with any query."""
+        layouts = {
+            "discovered": {"discover": [{"address": f"http://{address_of(SERVER)}"}]},
+            "listed": {"agents": list(map(listed, setups))},
+            "without server": {"agents": list(map(listed, setups[1:]))},
+        }
         file = folder / "nomad-exporter.yml"
-        file.write_text(json.dumps({"discover": [seed], "poll": {"jobs": False, **poll}}))
+        file.write_text(json.dumps({**layouts[layout], "poll": {"jobs": False, **poll}}))
         config = load_file(file)
         runtime = simulated_runtime(self.loop, self.datacenter)
         self.exporter = Exporter(config, lambda: config, runtime=runtime)
@@ -108,6 +117,11 @@ class Fleet:
         present = [labels for labels, _ in samples if labels.get("agent") == name and labels.get("cause") != "ended"]
         return [(labels["kind"], labels["confirmed"]) for labels in present]
 
+    def alerts(self, name: str) -> set[str]:
+        """Return the alerts about an agent that are due."""
+        due = map(dict, self.exporter.site.record(self.loop.clock()).alerts.due)
+        return {labels["alert"] for labels in due if labels.get("agent") == name}
+
     def probe(self, target: str) -> Response:
         """Return the response to a probe. Simulated time passes while the probe waits."""
 
@@ -129,25 +143,43 @@ def start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Start]:
     send = SimulatedTransport.get
 
     def record_and_send(transport, path, *arguments, **options):
-        fleets[0].requests[transport.agent.name, path].append(fleets[0].loop.now)
-        return fleets[0].failures.get((transport.agent.name, path)) or send(transport, path, *arguments, **options)
+        fleet = fleets[-1]
+        fleet.requests[transport.agent.name, path].append(fleet.loop.now)
+        failure = fleet.failures.get((transport.agent.name, path)) or fleet.failures.get(path.partition("?")[0])
+        return failure or send(transport, path, *arguments, **options)
 
-    def start_fleet(size: int = 20_000, *, large_above: int = 11, seconds: float = 30, **poll: str) -> Fleet:
-        monkeypatch.setattr(intervals, "LONG_INTERVALS", [intervals_of(size)._replace(clients=large_above)])
-        fleets.append(Fleet(tmp_path, poll))
-        fleets[0].run(seconds)
-        return fleets[0]
+    def start_fleet(size=20_000, *, layout="discovered", timing=SLOW_HEARTBEATS, seconds=30, **poll: str) -> Fleet:
+        absent = size - len(CLIENTS)
+        rows = [row._replace(clients=row.clients - absent) for row in LONG_INTERVALS]
+        monkeypatch.setattr(intervals, "LONG_INTERVALS", rows)
+        monkeypatch.setattr(intervals, "LARGE_FLEET", LARGE_FLEET - absent)
+        fleets.append(Fleet(tmp_path, layout, timing, poll))
+        fleets[-1].run(seconds)
+        return fleets[-1]
 
     monkeypatch.setattr(SimulatedTransport, "get", record_and_send)
     yield start_fleet
-    fleets[0].loop.close()
+    for fleet in fleets:
+        fleet.loop.close()
 
 
-def test_healthy_client_is_polled_rarely_and_a_server_as_usual(start: Start) -> None:
-    fleet = start(5_000)
+@pytest.mark.parametrize(
+    ("size", "layout", "health", "agent_self"),
+    [
+        (11, "discovered", 15, 15),
+        (101, "listed", 15, 60),
+        pytest.param(10, "listed", 5, 15, marks=pytest.mark.ci),
+        pytest.param(100, "listed", 15, 15, marks=pytest.mark.ci),
+        pytest.param(2_000, "discovered", 15, 60, marks=pytest.mark.ci),
+        pytest.param(2_001, "listed", 30, 120, marks=pytest.mark.ci),
+        pytest.param(5_000, "discovered", 45, 180, marks=pytest.mark.ci),
+    ],
+)
+def test_healthy_client_is_polled_rarely_and_a_server_as_usual(start: Start, size, layout, health, agent_self) -> None:
+    fleet = start(size, layout=layout)
 
-    assert fleet.gaps("c0", HEALTH, 100) == {45}
-    assert fleet.gaps("c0", SELF, 360) == {180}
+    assert fleet.gaps("c0", HEALTH, 2.5 * health) == {health}
+    assert fleet.gaps("c0", SELF, 2 * agent_self) == {agent_self}
     assert fleet.gaps("s1", HEALTH, 30) == {5}
 
 
@@ -155,7 +187,8 @@ def test_healthy_client_is_polled_rarely_and_a_server_as_usual(start: Start) -> 
 @pytest.mark.parametrize(
     "options",
     [
-        {"large_above": 12},
+        {"size": 10},
+        {"layout": "listed", "health_interval": "5s"},
         {"interval": "15s"},
         {"health_interval": "5s"},
         {"client_health_interval": "5s"},
@@ -172,8 +205,9 @@ def test_no_client_rests_in_a_small_fleet_or_at_a_pace_that_the_user_has_set(sta
 
 
 @pytest.mark.ci
-def test_no_series_comes_or_goes_between_two_polls(start: Start) -> None:
-    fleet = start()
+@pytest.mark.parametrize(("size", "layout"), [(11, "listed"), (101, "discovered"), (20_000, "discovered")])
+def test_no_series_comes_or_goes_between_two_polls(start: Start, size, layout) -> None:
+    fleet = start(size, layout=layout)
     pages = set()
     for _ in range(25):
         lines = lines_of(fleet.text("/metrics?agent=c0"))
@@ -236,8 +270,9 @@ def test_dead_client_is_not_said_to_send_heartbeats_while_its_last_one_is_valid(
 
 
 @pytest.mark.ci
-def test_client_is_polled_when_the_servers_report_a_change(start: Start) -> None:
-    fleet = start()
+@pytest.mark.parametrize("layout", ["discovered", "listed"])
+def test_client_is_polled_when_the_servers_report_a_change(start: Start, layout) -> None:
+    fleet = start(layout=layout)
     fleet.run_to_poll("c0")
     fleet.requests.clear()
     fleet.cluster.set_eligibility("c0", False)
@@ -401,3 +436,86 @@ def test_cluster_is_exported_before_all_clients_have_been_polled(start: Start, m
     assert re.search(r"^nomad_cluster_has_leader{.*} 1", fleet.text("/metrics"), re.MULTILINE)
     assert "nomad_cluster_clients{" not in fleet.text("/metrics")
     assert fleet.text("/-/ready").startswith("agents not polled yet")
+
+
+def cut_off(cluster: Cluster, name: str) -> None:
+    cluster.partition(name, [SERVER.full_name])
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("fault", [Cluster.kill, Cluster.pause, cut_off])
+@pytest.mark.parametrize(("size", "layout"), [(11, "listed"), (101, "discovered"), (2_001, "listed")])
+def test_rest_does_not_delay_the_alert_about_a_lost_client(start: Start, size, layout, fault) -> None:
+    fleet = start(size, layout=layout, timing=TIMING)
+    fleet.run_to_poll("c0")
+    fault(fleet.cluster, "c0")
+    fleet.seconds_until(lambda: any(node.status == "down" for node in fleet.cluster.world.nodes["global"].values()))
+    assert fleet.seconds_until(lambda: 'condition="lost"' in fleet.text("/metrics?name[]=nomad_node_condition")) <= 15
+
+    fleet.run(REBOOT_SECONDS + TICK_SECONDS)
+
+    assert fleet.alerts("c0") == {"NomadNodeDown"}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("fault", [Cluster.kill, Cluster.pause])
+def test_rest_does_not_delay_the_alert_about_a_client_whose_node_cannot_be_read(start: Start, fault) -> None:
+    fleet = start(101, layout="listed")
+    fleet.failures["/v1/nodes"] = Failure(FailureReason.TIMEOUT, "no response")
+    fleet.run(60)
+    fleet.run_to_poll("c0")
+    fault(fleet.cluster, "c0")
+
+    assert fleet.seconds_until(lambda: fleet.alerts("c0") == {"NomadAgentNotLive"}) <= REBOOT + TICK_SECONDS
+
+
+@pytest.mark.ci
+def test_without_a_server_a_reboot_at_the_end_of_a_rest_raises_no_alert(start: Start) -> None:
+    fleet = start(101, layout="without server")
+    fleet.run_to_poll("c0")
+    fleet.run(14)
+    fleet.cluster.kill("c0")
+    fleet.run(REBOOT - 6)
+    assert not fleet.alerts("c0")
+
+    fleet.run(10)
+
+    assert fleet.alerts("c0") == {"NomadAgentNotLive"}
+
+
+@pytest.mark.ci
+def test_up_to_a_large_fleet_all_clients_with_trouble_keep_the_usual_intervals(start: Start, monkeypatch) -> None:
+    monkeypatch.setattr(pace, "MAX_TROUBLED", 1)
+    fleet = start(LARGE_FLEET)
+    for name in CLIENTS:
+        fleet.cluster.kill(name)
+    fleet.run(20)
+
+    assert fleet.gaps("c0", HEALTH, 30) == {5}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("path", ["/health/ready", "/health/live", "/health"])
+def test_up_to_a_large_fleet_a_probe_ends_the_rest_and_waits_for_no_poll(start: Start, path: str) -> None:
+    fleet = start(LARGE_FLEET)
+    fleet.run_to_poll("c0")
+    fleet.run(12)
+    respond_now = responder(lambda: fleet.exporter.site, fleet.loop.clock)
+
+    response = asyncio.run(respond_now(get(f"{path}?agent=c0")))  # No simulated time passes, so no poll ends.
+
+    assert response.status_code == 200
+    assert b"starting" not in response.body
+    fleet.run(5)
+    assert fleet.gaps("c0", HEALTH, 30) == {5}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(("size", "is_asked"), [(LARGE_FLEET, True), (LARGE_FLEET + 1, False)])
+def test_only_a_large_fleet_saves_the_question_why_a_client_is_cut_off(start: Start, monkeypatch, size, is_asked):
+    ask = MagicMock(side_effect=lambda reading, *_: reading)
+    monkeypatch.setattr("nomad_exporter.agents.poller.with_rpc_error", ask)
+
+    start(size, layout="without server")
+
+    assert ask.called is is_asked
