@@ -1,16 +1,28 @@
 """The age at which a connection is replaced, so that changes of the agent's DNS record and certificate are noticed.
 
-The age is about a minute. In a large fleet it is longer, because the handshakes would otherwise cost too much CPU time.
+The age is about a minute, or ten minutes for a discovered client. In a large fleet it is longer, because the handshakes
+would otherwise cost too much CPU time.
 """
 
 from __future__ import annotations
 
 from weakref import WeakSet
 
+from nomad_exporter.base.certificates import Chain
 from nomad_exporter.base.clock import phase
+from nomad_exporter.nomad.agent import Agent
 
 MIN_AGE = 60.0
 """The lowest mean age in seconds. The mean is higher if new connections would take more than ``MAX_SHARE``."""
+
+MIN_AGE_OF_DISCOVERED_CLIENT = 600.0
+"""Replaces ``MIN_AGE``. Discovery follows the address of such a client, so only its certificate can change unseen."""
+
+SHORTEST_LIFETIME = 24 * 3600.0
+"""A certificate with a shorter lifetime keeps ``MIN_AGE``.
+
+A program may renew a certificate only a hundredth of its lifetime before the exporter would call that renewal overdue.
+"""
 
 MAX_SHARE = 0.04
 """The share of a core that new connections may take. That is a tenth of what the polls of 5,000 agents take."""
@@ -34,11 +46,14 @@ class Ages:
         else:
             self._mean_cost = cost
 
-    def find(self, name: str) -> float:
-        """Return the maximum age of a new connection to the agent ``name``, in seconds.
+    def find(self, agent: Agent, chain: Chain) -> float:
+        """Return the maximum age of a connection to an agent that has presented this ``chain``, in seconds.
 
         An agent's age differs from the mean by up to a quarter, so that the handshakes do not all come together.
         """
+        min_age = MIN_AGE
+        if agent.is_discovered_client and all(certificate.lifetime >= SHORTEST_LIFETIME for certificate in chain):
+            min_age = MIN_AGE_OF_DISCOVERED_CLIENT
         cost_of_fleet = len(self._owners) * self._mean_cost
-        mean_age = max(MIN_AGE, cost_of_fleet / MAX_SHARE)
-        return mean_age * (0.75 + phase(name) / 2)
+        mean_age = max(min_age, cost_of_fleet / MAX_SHARE)
+        return mean_age * (0.75 + phase(agent.name) / 2)

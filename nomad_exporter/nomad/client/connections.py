@@ -33,10 +33,10 @@ If the lookup fails or takes longer, the poll uses the expired connection again.
 
 
 class _Connection(NamedTuple):
-    """The adapter of one connection, and the monotonic time at which the connection is replaced."""
+    """The adapter of one connection, and the monotonic time from which the age of the connection counts."""
 
     adapter: Adapter
-    expires_at: float
+    since: float
 
 
 class Connections:
@@ -64,11 +64,11 @@ class Connections:
     def get(self, request: PreparedRequest, limits: Limits) -> Reply:
         """Send a request and return its reply. If the agent has closed the idle connection, use a new connection."""
         idle = self._pop_idle()
-        if idle and time.monotonic() >= idle.expires_at and not idle.adapter.stream.has_input():
+        if idle and self._has_expired(idle) and not idle.adapter.stream.has_input():
             reply = self._replace(idle, request, limits)
             if reply:
                 return reply
-            idle = self._with_expiry(idle.adapter)
+            idle = idle._replace(since=time.monotonic())
         if idle:
             try:
                 return self._exchange(idle, request, limits)
@@ -106,7 +106,7 @@ class Connections:
         stream = Stream(partial(self._connect, deadline), self._network.waiting)
         # Without TLS, the proxy reads each request. With TLS, it only opens a tunnel.
         is_for_proxy = self._agent.proxy is not None and self._agent.address.scheme == "http"
-        return self._with_expiry(Adapter(stream, is_for_proxy=is_for_proxy))
+        return _Connection(Adapter(stream, is_for_proxy=is_for_proxy), time.monotonic())
 
     def _connect(self, deadline: float) -> socket.socket:
         context = self.trust.context if self.trust else None
@@ -180,9 +180,9 @@ class Connections:
             adapter.close()
         return reply
 
-    def _with_expiry(self, adapter: Adapter) -> _Connection:
-        """Pair the adapter with the time at which its connection is replaced."""
-        return _Connection(adapter, time.monotonic() + self._network.ages.find(self._agent.name))
+    def _has_expired(self, connection: _Connection) -> bool:
+        age = time.monotonic() - connection.since
+        return age >= self._network.ages.find(self._agent, self.certificates.peer)
 
     def _pop_idle(self) -> _Connection | None:
         # Do not check for an empty list first: another thread could take the connection after the check.
