@@ -52,7 +52,7 @@ from nomad_exporter.nomad.sources import SELF, AgentSource, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.output.events.limits import BURST_SECONDS
 from nomad_exporter.output.events.log import EventLog
-from nomad_exporter.problems.metrics import ProblemsText
+from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.record.recorder import Recorder
 from nomad_exporter.problems.situation.region_checks import region_checks
 from nomad_exporter.problems.situation.unproven_clients import can_find_unproven_nodes, find_unproven_nodes
@@ -129,7 +129,7 @@ class Exporter:
         self._event_log = EventLog(self._clock)
         self._watch = Watch(self._event_log, lambda: self.site, self._clock, self._hasten_verdicts)
         self._recorder = Recorder(lambda: self.site, self._clock, self._watch.log_changes, alert_speed, self._curl)
-        self._problems_text = ProblemsText()
+        self._sections = Sections()
 
         self._tokens = Tokens(self._clock)
         self._workers = runtime.workers("poll")
@@ -389,7 +389,7 @@ class Exporter:
             failed_reloads=self.self_metrics.failed_reloads,
             web_chain=self._web_chain,
             record_of=self._recorder.record,
-            problems_text=self._problems_text,
+            sections=self._sections,
             pacer=self._pacer if config.poll.long_intervals else None,
             pausing_polls=self._workers.pausing,
             own_agent=config.own_agent,

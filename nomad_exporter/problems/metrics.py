@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 
 from nomad_exporter.base.text import truncate
 from nomad_exporter.output.metrics.family import Family, Samples
-from nomad_exporter.output.metrics.formats import Section, format_series, render_family, render_summary
-from nomad_exporter.problems.alerts.alert import Labels
+from nomad_exporter.output.metrics.formats import Section
+from nomad_exporter.output.metrics.lines import (
+    Sections,
+)
 from nomad_exporter.problems.alerts.judgements import AlertJudgement
 from nomad_exporter.problems.alerts.lifecycle import Alerts
 from nomad_exporter.problems.problem import ExportedProblem
 from nomad_exporter.problems.record.exported import cause_label
 
 MAX_TEXT_LENGTH = 1000
-"""The maximum length of a summary or a remedy, in characters. ``format_samples`` also limits the bytes of a label."""
+"""The maximum length of a summary or a remedy, in characters. ``encode_series`` also limits the bytes of a label."""
 
 _LABELS = (
     *("nomad_cluster", "nomad_region", "kind", "severity", "confirmed", "nomad_fault", "cause"),
@@ -50,8 +52,12 @@ def _label_values(exported_problem: ExportedProblem) -> tuple[str, ...]:
 
 def _start(exported_problem: ExportedProblem) -> Samples:
     since = exported_problem.problem.since
+    if since is None:
+        return ()
+    meta = exported_problem.problem.about.meta_labels.items()
+    labels = (*zip(_LABELS, _label_values(exported_problem), strict=True), *meta)
     # A start that is derived from a monotonic clock would otherwise differ a little in each scrape.
-    return [(_label_values(exported_problem), round(since.time))] if since else ()
+    return [(labels, round(since.time))]
 
 
 PROBLEMS: Family[ExportedProblem] = Family(
@@ -60,36 +66,9 @@ PROBLEMS: Family[ExportedProblem] = Family(
     "problems",
     _start,
     _LABELS,
+    has_varying_labels=True,
 )
 """A problem of a job also has the labels of ``nomad_job_meta``."""
-
-
-def problem_lines(exported: Sequence[ExportedProblem]) -> bytes:
-    """Return the sample lines of ``PROBLEMS``. Unlike ``render_family``, this adds the labels of a job's meta."""
-    # Prometheus rejects the whole scrape if a series is duplicated.
-    values_by_labels = dict(line for exported_problem in exported for line in _lines(exported_problem))
-    return format_series(PROBLEMS.name, values_by_labels)
-
-
-def _lines(exported_problem: ExportedProblem) -> Iterator[tuple[Labels, float]]:
-    meta = exported_problem.problem.about.meta_labels.items()
-    for values, start in PROBLEMS.samples(exported_problem):
-        yield (*zip(_LABELS, values, strict=True), *meta), start
-
-
-class ProblemsText:
-    """Renders the series of the problems, once for each new list of exported problems. Safe for threads."""
-
-    def __init__(self) -> None:
-        self._newest: tuple[Sequence[ExportedProblem], bytes] = ((), b"")
-
-    def section(self, exported: Sequence[ExportedProblem]) -> Section:
-        """Return the series of the ``exported`` problems."""
-        rendered, lines = self._newest
-        if exported is not rendered:
-            lines = problem_lines(exported)
-            self._newest = (exported, lines)
-        return PROBLEMS.header, [lines]
 
 
 _DUE_LABELS = (
@@ -109,14 +88,9 @@ _DUE_LABELS = (
 )
 
 
-def _due_times(alerts: Alerts) -> Mapping[Labels, int]:
-    times = {**dict.fromkeys(alerts.ended, 0.0), **alerts.due}
-    return {labels: math.ceil(time) for labels, time in times.items()}
-
-
 def _due(alerts: Alerts) -> Samples:
-    by_labels = [(dict(labels), time) for labels, time in _due_times(alerts).items()]
-    return [(tuple(labels.get(name, "") for name in _DUE_LABELS), time) for labels, time in by_labels]
+    times = {**dict.fromkeys(alerts.ended, 0.0), **alerts.due}
+    return [(labels, math.ceil(time)) for labels, time in times.items()]
 
 
 def _texts(alerts: Alerts) -> Samples:
@@ -156,6 +130,7 @@ DUE: Family[Alerts] = Family(
     "problems",
     _due,
     _DUE_LABELS,
+    has_varying_labels=True,
 )
 """An alert about a job also has the labels of ``nomad_job_meta``."""
 
@@ -194,12 +169,9 @@ WATCHED: Family[Alerts] = Family(
 BESIDE_DUE: Sequence[Family[Alerts]] = (TEXTS, JUDGED, REFUTED, WATCHED)
 
 
-def alert_sections(alerts: Alerts | None) -> Iterator[Section]:
+def alert_sections(alerts: Alerts | None, sections: Sections) -> Iterator[Section]:
     """Yield the series from which the rules select the alerts."""
     if alerts is None:
         return
-    yield DUE.header, [format_series(DUE.name, _due_times(alerts))]
-    yield TEXTS.header, [render_family(TEXTS, alerts, {})]
-    yield JUDGED.header, [render_family(JUDGED, alerts, {})]
-    yield REFUTED.header, [render_summary(REFUTED, alerts)]
-    yield WATCHED.header, [render_family(WATCHED, alerts, {})]
+    for family in (DUE, *BESIDE_DUE):
+        yield sections.render(family, [alerts])

@@ -16,7 +16,7 @@ from nomad_exporter.cluster.discovery.metrics import discovery_sections
 from nomad_exporter.cluster.regions.render import RenderedListing, region_sections
 from nomad_exporter.http_server.http import Request, Response
 from nomad_exporter.output.metrics.formats import Format, Section, choose_format, encode, render_sections
-from nomad_exporter.problems.metrics import alert_sections
+from nomad_exporter.problems.metrics import PROBLEMS, alert_sections
 from nomad_exporter.problems.situation.verdicts import judge_alike, judge_clusters
 from nomad_exporter.web.selection import select_agents
 from nomad_exporter.web.site import Site
@@ -73,7 +73,7 @@ def _sections(site: Site, request: Request, now: Instant) -> Iterator[Section]:
     groups = judge_alike(site, entries, now)
     max_age = site.thresholds.max_age
     if request.query_params.get("agent"):
-        yield from agent_sections(groups, [], now, max_age)
+        yield from agent_sections(groups, [], now, max_age, site.sections)
         return
     judged_agents = [judged for judged, members in groups for _ in members]
     clusters = [cluster for cluster in judge_clusters(site, judged_agents, now) if cluster.is_polled]
@@ -83,11 +83,11 @@ def _sections(site: Site, request: Request, now: Instant) -> Iterator[Section]:
     # Everything is taken from the stores first, so that a long scrape shows one moment.
     record = site.record(now)
     listings = _listings_of(site, clusters, now)
-    yield from agent_sections(groups, clusters, now, max_age)
+    yield from agent_sections(groups, clusters, now, max_age, site.sections)
     yield from region_sections(listings)
-    yield from discovery_sections(site.discoveries, [entry.snapshot for entry in entries])
-    yield site.problems_text.section(record.exported)
-    yield from alert_sections(record.alerts)
+    yield from discovery_sections(site.discoveries, [entry.snapshot for entry in entries], site.sections)
+    yield site.sections.render(PROBLEMS, record.exported)
+    yield from alert_sections(record.alerts, site.sections)
 
 
 def _listings_of(site: Site, clusters: Iterable[ClusterState], now: Instant) -> list[RenderedListing]:

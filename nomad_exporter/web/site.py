@@ -15,7 +15,7 @@ from nomad_exporter.cluster.regions.render import RenderedListing, render_listin
 from nomad_exporter.cluster.regions.store import RegionStore
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.events.event import DatedEvent
-from nomad_exporter.problems.metrics import ProblemsText
+from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.record.record import Record
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.web.self_metrics import SelfMetrics
@@ -42,7 +42,8 @@ class Site(Knowledge):
     """Returns the newest events of the event log, the oldest first."""
     record_of: Callable[[Knowledge, Instant], Record]
     """Returns the record of problems."""
-    problems_text: ProblemsText = field(default_factory=ProblemsText)
+    sections: Sections = field(default_factory=Sections)
+    """Keeps the lines about clusters, discovery, problems and alerts from one scrape to the next."""
     pacer: Pacer | None = None
     """Is told which clients the probes ask about. None if no client rests."""
     pausing_polls: Callable[[], AbstractContextManager[None]] = nullcontext

@@ -23,6 +23,7 @@ from nomad_exporter.nomad.models import Health
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SOURCES, Reply, Source, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.record.record import Record, first_record, next_step
 from nomad_exporter.problems.situation.knowledge import Knowledge
@@ -110,7 +111,7 @@ def page_of(entries: Sequence[Entry[Rendered]], at: Instant, max_age: float, for
     fleet = [entry.snapshot for entry in entries]
     judged_agents = judge_agents(fleet, fleet, at, Thresholds(max_age=max_age))
     groups = [(judged, [entry]) for judged, entry in zip(judged_agents, entries, strict=True)]
-    return exposition(agent_sections(groups, [], at, max_age), format)
+    return exposition(agent_sections(groups, [], at, max_age, Sections()), format)
 
 
 # Polls without a schedule, sockets or threads.

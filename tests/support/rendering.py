@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from nomad_exporter.output.metrics.family import Family, T
-from nomad_exporter.output.metrics.formats import Format, Section, encode, render_family, render_sections
+from nomad_exporter.output.metrics.formats import Format, Section, encode, render_sections
+from nomad_exporter.output.metrics.lines import render_family
 from nomad_exporter.web.self_metrics import SelfMetrics
 from tests.support.scraping import Line, lines_of
 

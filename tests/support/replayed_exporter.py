@@ -6,10 +6,11 @@ from dataclasses import replace
 from typing import Any
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.lifecycle import Alerts, next_alerts
 from nomad_exporter.problems.finders.all_problems import find_problems
-from nomad_exporter.problems.metrics import alert_sections, problem_lines
+from nomad_exporter.problems.metrics import PROBLEMS, alert_sections
 from nomad_exporter.problems.record.record import first_record, next_step
 from tests.simulation.scrapes import Scrape, Scrapes
 from tests.support.fleets import cluster
@@ -37,5 +38,6 @@ class ReplayedExporter:
             context = Context(situation, [*record.problems, *record.implied], record.all_clears, record.exported)
             self._record = record
             self._alerts = next_alerts(self._alerts, context)
-            body = problem_lines(record.exported) + exposition(alert_sections(self._alerts))
+            sections = Sections()
+            body = exposition([sections.render(PROBLEMS, record.exported), *alert_sections(self._alerts, sections)])
             self.scrapes += [Scrape(self._minute, {"job": "nomad", "instance": "e1:9441"}, body.decode())]

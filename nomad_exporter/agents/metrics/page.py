@@ -19,7 +19,14 @@ from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.sources import SELF, Source
 from nomad_exporter.output.metrics.family import Header, Lifetime
-from nomad_exporter.output.metrics.formats import Chunks, Section, render_summary, table_sections
+from nomad_exporter.output.metrics.formats import Section
+from nomad_exporter.output.metrics.lines import (
+    Chunks,
+    Sections,
+    render_family,
+    table_samples,
+    table_sections,
+)
 
 UNKNOWN_LIMIT = 200
 """Maximum number of families of unknown stats in one exposition, over all agents."""
@@ -37,6 +44,7 @@ def agent_sections(
     clusters: Sequence[ClusterState],
     now: Instant,
     max_age: float,
+    sections: Sections,
 ) -> Iterator[Section]:
     """Yield the series of the ``clusters``, and of the agents in ``groups``, which each share their verdicts.
 
@@ -48,7 +56,7 @@ def agent_sections(
     rendered = [lines for group in at_scrape for lines in group.members]
     yield AGENT_INFO.header, [lines.agent_info for lines in rendered]
     for family in CLUSTERS:
-        yield family.header, [render_summary(family, cluster) for cluster in clusters]
+        yield sections.render(family, clusters)
     yield from table_sections(VERDICTS, [chunks for group in at_scrape for chunks in _verdict_chunks(group)])
     yield from table_sections(EXPIRY, [lines.expiry for lines in rendered])
     yield from table_sections(POLLS, [chunks for lines in rendered for chunks in lines.polls.values()])
@@ -60,9 +68,8 @@ def agent_sections(
 
 def _verdict_chunks(group: _Group) -> list[Chunks]:
     """Return the lines of the verdicts of each agent in a group."""
-    is_minimal = group.members[0].is_minimal
-    samples = [family.exported_samples(group.first, is_minimal=is_minimal) for family in VERDICTS]
-    return [lines.verdicts.render(samples, lines.labels) for lines in group.members]
+    samples = table_samples(VERDICTS, group.first, is_minimal=group.members[0].is_minimal)
+    return [lines.verdicts.render(VERDICTS, samples, lines.labels) for lines in group.members]
 
 
 def _answer_sections(source: Source[Any], groups: Sequence[_Group]) -> Iterator[Section]:
@@ -113,5 +120,5 @@ def _unknown_sections(agents: Sequence[Mapping[str, tuple[Header, bytes]]]) -> I
     for name in sorted(headers)[:UNKNOWN_LIMIT]:
         yield headers[name], chunks[name]
     if len(headers) > UNKNOWN_LIMIT:
-        omitted = render_summary(OMITTED_FAMILIES, len(headers) - UNKNOWN_LIMIT)
+        omitted = render_family(OMITTED_FAMILIES, len(headers) - UNKNOWN_LIMIT, {})
         yield OMITTED_FAMILIES.header, [omitted]

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import dataclasses
 import math
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from typing import Any
 
 from msgspec import Struct
@@ -18,22 +17,22 @@ from nomad_exporter.agents.metrics.catalogue import NAMES
 from nomad_exporter.agents.metrics.expiry import EXPIRY
 from nomad_exporter.agents.metrics.polls import AGENT_INFO, OMITTED, POLLS, Omitted
 from nomad_exporter.agents.metrics.transitions import TRANSITIONS
-from nomad_exporter.agents.metrics.verdicts import VERDICTS
 from nomad_exporter.agents.snapshot import Snapshot, SourceState
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF, Source
 from nomad_exporter.nomad.stats import Number
-from nomad_exporter.output.metrics.family import Family, Header, Samples
-from nomad_exporter.output.metrics.formats import (
+from nomad_exporter.output.metrics.family import Family, Header, Samples, one
+from nomad_exporter.output.metrics.lines import (
     Chunks,
     Labels,
-    RenderedTable,
-    format_samples,
+    LineCache,
+    Lines,
     name_labels,
     render_family,
     render_samples,
     render_table,
+    table_samples,
 )
 
 SERIES_PER_HOUR = 5000
@@ -55,28 +54,13 @@ class RenderedAnswer(Struct, frozen=True):
 
     chunks: Chunks
     omitted: bytes
-    reusable: RenderedTable[Any] | None = None
-    """The answer with its ``chunks``, unless the budget has left out some of its series."""
+    answer: object = None
+    """The answer whose samples the ``chunks`` show. None if the budget has left out some of its series.
+
+    Keeping the samples instead would take a tenth more memory.
+    """
     unknown: Mapping[str, tuple[Header, bytes]] = {}
     """The header and the chunk of each unknown stat, by the name of its family."""
-
-
-class VerdictLines:
-    """The lines of an agent's verdicts at the last scrape. They depend on the time, but they rarely change."""
-
-    __slots__ = ("_newest",)
-
-    def __init__(self) -> None:
-        self._newest: RenderedTable[Sequence[Samples]] = RenderedTable((), ())
-
-    def render(self, samples: Sequence[Samples], labels: Labels) -> Chunks:
-        """Return the lines for the ``samples`` of each family of ``VERDICTS``. Safe for threads."""
-        newest = self._newest
-        if newest.data != samples:
-            chunks = [render_samples(family, own, labels) for family, own in zip(VERDICTS, samples, strict=True)]
-            newest = RenderedTable(samples, tuple(chunks))
-            self._newest = newest
-        return newest.chunks
 
 
 class Rendered(Struct, frozen=True):
@@ -85,7 +69,8 @@ class Rendered(Struct, frozen=True):
     snapshot: Snapshot
     labels: Labels
     """The labels that every line has."""
-    verdicts: VerdictLines
+    verdicts: LineCache
+    """The lines of the verdicts at the last scrape. They depend on the time, but they rarely change."""
     agent_info: bytes
     expiry: Chunks
     polls: Mapping[Source[Any], Chunks]
@@ -126,7 +111,7 @@ def _render_everything(snapshot: Snapshot, *, is_minimal: bool) -> Rendered:
     rendered = Rendered(
         snapshot,
         labels,
-        VerdictLines(),
+        LineCache(),
         agent_info=render_family(AGENT_INFO, agent, {**labels, **dict(agent.labels)}),
         expiry=render_table(EXPIRY, snapshot, labels),
         polls={
@@ -148,10 +133,12 @@ def _what_expires(snapshot: Snapshot) -> object:
 def _render_polls(state: SourceState[Any], previous: Rendered) -> Chunks:
     earlier = None
     if state.source in previous.polls:
-        earlier = RenderedTable(previous.snapshot[state.source], previous.polls[state.source])
-        if earlier.data is state:
-            return earlier.chunks
-    return render_table(POLLS, state, previous.labels, earlier, is_minimal=previous.is_minimal)
+        chunks = previous.polls[state.source]
+        earlier_state = previous.snapshot[state.source]
+        if earlier_state is state:
+            return chunks
+        earlier = Lines(table_samples(POLLS, earlier_state, is_minimal=previous.is_minimal), chunks)
+    return render_samples(POLLS, table_samples(POLLS, state, is_minimal=previous.is_minimal), previous.labels, earlier)
 
 
 def _render_changes(snapshot: Snapshot, source: Source[Any], previous: Rendered) -> Rendered:
@@ -177,8 +164,8 @@ def _with_registration(rendered: Rendered) -> Rendered:
     if not agent.is_discovered or agent.registration is None:
         return rendered
     identity = registered_info(agent.registration, agent.region)
-    line = render_samples(INFO, identity, rendered.labels)
-    chunks = tuple(line if family is INFO else b"" for family in ANSWERS[SELF])
+    samples = [identity if family is INFO else () for family in ANSWERS[SELF]]
+    chunks = render_samples(ANSWERS[SELF], samples, rendered.labels)
     return replace(rendered, answers={**rendered.answers, SELF: RenderedAnswer(chunks, b"")})
 
 
@@ -198,32 +185,31 @@ def _render_answer(rendered: Rendered, source: Source[Any]) -> Rendered:
     answer: Any = state.answer
     families = ANSWERS.get(source, ())  # The families of an answer about the region are in the store of regions.
     stats = {} if rendered.is_minimal else _unknown_stats(answer, rendered.snapshot)
+    samples = table_samples(families, answer, is_minimal=rendered.is_minimal)
     keys: list[SeriesKey] = [
         (family.name, values)
-        for family in families
+        for family, own_samples in zip(families, samples, strict=True)
         if family.labels
-        for values, _ in family.exported_samples(answer, is_minimal=rendered.is_minimal)
+        for values, _ in own_samples
     ]
     keys += [(name, ()) for name in stats]
     budget = rendered.series.admit(keys, state.answered or _NEVER)
     over_budget = frozenset(keys) - budget.admitted
-
-    labels = rendered.labels
     if over_budget:  # This is rare, because most agents stay far below the limit.
-        within_budget = [_within_budget(family, over_budget) for family in families]
-        chunks = render_table(within_budget, answer, labels, is_minimal=rendered.is_minimal)
-        reusable = None
-    else:
-        previous = rendered.answers.get(source)
-        earlier = previous.reusable if previous else None
-        chunks = render_table(families, answer, labels, earlier, is_minimal=rendered.is_minimal)
-        reusable = RenderedTable(answer, chunks)
+        samples = [_within_budget(family, own, over_budget) for family, own in zip(families, samples, strict=True)]
+
+    earlier = None
+    previous = rendered.answers.get(source)
+    if previous and previous.answer is not None:
+        earlier = Lines(table_samples(families, previous.answer, is_minimal=rendered.is_minimal), previous.chunks)
+    labels = rendered.labels
+    chunks = render_samples(families, samples, labels, earlier)
     unknown_chunks = {}
     for name, (header, value) in stats.items():
         if (name, ()) not in over_budget:
-            unknown_chunks[name] = (header, format_samples(name, (), [((), value)], labels))
-    omitted = Omitted(source.name, {**answer.omitted, "series": len(over_budget)})
-    newest = RenderedAnswer(chunks, render_family(OMITTED, omitted, labels), reusable, unknown_chunks)
+            unknown_chunks[name] = (header, render_family(Family(name, "", "", one), value, labels))
+    omitted = render_family(OMITTED, Omitted(source.name, {**answer.omitted, "series": len(over_budget)}), labels)
+    newest = RenderedAnswer(chunks, omitted, None if over_budget else answer, unknown_chunks)
     return replace(rendered, series=budget, answers={**rendered.answers, source: newest})
 
 
@@ -235,10 +221,6 @@ def _unknown_stats(answer: object, snapshot: Snapshot) -> dict[str, tuple[Header
     return {header.name: (header, value) for header, value in stats if header.name not in NAMES}
 
 
-def _within_budget(family: Family[Any], over_budget: Collection[SeriesKey]) -> Family[Any]:
-    """Return ``family`` without the series that are over the budget."""
-
-    def samples(answer: object) -> Samples:
-        return [(values, value) for values, value in family.samples(answer) if (family.name, values) not in over_budget]
-
-    return dataclasses.replace(family, samples=samples)
+def _within_budget(family: Family[Any], samples: Samples, over_budget: Collection[SeriesKey]) -> Samples:
+    """Return the samples of a family without the series that are over the budget."""
+    return [(values, value) for values, value in samples if (family.name, values) not in over_budget]

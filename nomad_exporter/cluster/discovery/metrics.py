@@ -13,7 +13,10 @@ from nomad_exporter.cluster.discovery.trust import Refusal
 from nomad_exporter.cluster.nodes.read.node import DOWN
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.output.metrics.family import Family, Samples, counts, one
-from nomad_exporter.output.metrics.formats import Section, render_summary
+from nomad_exporter.output.metrics.formats import Section
+from nomad_exporter.output.metrics.lines import (
+    Sections,
+)
 
 DISCOVERED_STATES = ("polled", "filtered", "refused", "retired")
 """The values of the label ``state``."""
@@ -86,13 +89,6 @@ def _answering_seeds(discovery: Discovery) -> Samples:
     return [((discovery.cluster, region), discovery.count_answering_seeds(region)) for region in discovery.regions]
 
 
-def _omitted_targets(fleet: Sequence[Snapshot]) -> Samples:
-    omitted = sum(1 for snapshot in fleet if target_address(snapshot) is None and snapshot.is_polled)
-    if omitted == 0:
-        return ()
-    return one(omitted)
-
-
 DISCOVERY: tuple[Family[Discovery], ...] = (
     _per_region(
         "failing",
@@ -128,16 +124,19 @@ DISCOVERY: tuple[Family[Discovery], ...] = (
     ),
 )
 
-OMITTED_TARGETS: Family[Sequence[Snapshot]] = Family(
+OMITTED_TARGETS: Family[int] = Family(
     "nomad_exporter_sd_omitted_agents",
     "Agents left out of /sd, as no address for Prometheus is known; absent if there are none.",
     "discovery",
-    _omitted_targets,
+    lambda omitted: one(omitted or None),
 )
 
 
-def discovery_sections(discoveries: Sequence[Discovery], fleet: Sequence[Snapshot]) -> Iterator[Section]:
+def discovery_sections(
+    discoveries: Sequence[Discovery], fleet: Sequence[Snapshot], sections: Sections
+) -> Iterator[Section]:
     """Yield the series about discovery. ``fleet`` must have all agents."""
     for family in DISCOVERY:
-        yield family.header, [render_summary(family, discovery) for discovery in discoveries]
-    yield OMITTED_TARGETS.header, [render_summary(OMITTED_TARGETS, fleet)]
+        yield sections.render(family, discoveries)
+    omitted = sum(1 for snapshot in fleet if target_address(snapshot) is None and snapshot.is_polled)
+    yield sections.render(OMITTED_TARGETS, [omitted])

@@ -13,7 +13,7 @@ from nomad_exporter.cluster.nodes.read.node import NODE_STATUSES, Node
 from nomad_exporter.cluster.nodes.read.source import NODES_LIMIT
 from nomad_exporter.cluster.regions.metrics import InRegion, SubjectMetrics, region_family
 from nomad_exporter.output.metrics.family import Family, Samples, info, one, states, with_leading_labels
-from nomad_exporter.output.metrics.formats import name_labels
+from nomad_exporter.output.metrics.lines import name_labels
 
 NODES_PER_HOUR = 2 * NODES_LIMIT
 """How many different nodes a region may have in an hour. A node with new labels, as after an upgrade, counts again."""

@@ -11,7 +11,8 @@ from nomad_exporter.agents.budget import ValueBudget
 from nomad_exporter.cluster.regions.listing import Listing
 from nomad_exporter.cluster.regions.metrics import InRegion, J, SubjectMetrics
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.output.metrics.formats import Chunks, Section, render_table, table_sections
+from nomad_exporter.output.metrics.formats import Section
+from nomad_exporter.output.metrics.lines import Chunks, render_table, table_sections
 
 _HOUR = 3600.0
 

@@ -1,1 +1,1 @@
-"""The definition of a metric family, and its text in the formats of Prometheus."""
+"""The definition of a metric family, its text in the formats of Prometheus, and the reuse of its lines."""

@@ -7,14 +7,16 @@ from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from enum import StrEnum, auto
 from functools import cached_property
-from typing import Generic, Literal, TypeVar
+from typing import Any, Generic, Literal, TypeVar
 
 from nomad_exporter.nomad.stats import Number
 
 T = TypeVar("T")
 
-Sample = tuple[tuple[str, ...], Number]
-"""The label values of a sample, in the order of the family's ``labels``, and its value."""
+OwnLabels = tuple[Any, ...]
+"""The label values of a sample in the order of the family's ``labels``, unless the family ``has_varying_labels``."""
+
+Sample = tuple[OwnLabels, Number]
 
 Samples = Collection[Sample]
 
@@ -61,16 +63,18 @@ class Family(Generic[T]):
     """How long the samples of an answer are exported."""
     is_essential: bool = False
     """Whether clients and nodes keep the family with ``--web.minimal-client-metrics``."""
+    has_varying_labels: bool = False
+    """Whether each sample has pairs of a label's name and value, because the series differ in these names."""
 
     @cached_property
     def header(self) -> Header:
         return Header(self.name, self.type, f"{self.help} ({self.origin})")
 
-    def exported_samples(self, data: T, *, is_minimal: bool) -> Samples:
-        """Return the samples of ``data``. With ``is_minimal``, only an essential family has samples."""
-        if is_minimal and not self.is_essential:
-            return ()
-        return self.samples(data)
+    def name_labels(self, own_labels: OwnLabels) -> dict[str, str]:
+        """Return the labels of a sample by their names."""
+        if self.has_varying_labels:
+            return dict(own_labels)
+        return dict(zip(self.labels, own_labels, strict=True))
 
 
 def one(number: Number | None) -> Samples:

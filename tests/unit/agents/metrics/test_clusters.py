@@ -5,7 +5,7 @@ from __future__ import annotations
 from nomad_exporter.agents.judge.all_agents import AgentState, judge_agents
 from nomad_exporter.agents.judge.cluster import ClusterState, cluster_states
 from nomad_exporter.agents.metrics.clusters import CLUSTERS
-from nomad_exporter.output.metrics.formats import render_family
+from nomad_exporter.output.metrics.lines import render_family
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead
 from tests.support.scraping import lines_of
 

@@ -14,7 +14,7 @@ from nomad_exporter.agents.transitions import apply
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.models import AgentSelf, Member, Members, Role
 from nomad_exporter.nomad.sources import MEMBERS, SELF
-from nomad_exporter.output.metrics.formats import Chunks
+from nomad_exporter.output.metrics.lines import Chunks
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, store_of
 from tests.support.scraping import Line, lines_of, parse_page

@@ -12,7 +12,7 @@ from nomad_exporter.cluster.jobs.read.model import Capability, JobKey, Jobs, Obs
 from nomad_exporter.cluster.regions.metrics import InRegion
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.output.metrics.formats import render_table
+from nomad_exporter.output.metrics.lines import render_table
 from tests.support.job_facts import HOUR, NOON, deployment, group, loop, parameterized, periodic, runs, service, system
 from tests.support.job_server import JobServer
 from tests.support.scraping import lines_of

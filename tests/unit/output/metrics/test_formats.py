@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
+from unittest.mock import MagicMock
+
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from prometheus_client.parser import text_string_to_metric_families
 
+from nomad_exporter.output.metrics import lines
 from nomad_exporter.output.metrics.family import Family, Sample
-from nomad_exporter.output.metrics.formats import (
-    MAX_LABEL_BYTES,
-    Format,
-    encode,
-    format_samples,
-    format_series,
+from nomad_exporter.output.metrics.formats import MAX_LABEL_BYTES, Format, encode
+from nomad_exporter.output.metrics.lines import (
+    LineCache,
+    Sections,
     render_family,
     render_table,
     table_sections,
@@ -59,8 +60,9 @@ def test_joined_page_is_what_the_library_writes(format, text, value):
 
 def test_series_of_one_family_may_have_different_labels():
     series = {(("b", "1"),): 1, (("b", "2"),): 2, (("c", "3"), ("b", "4")): 3, (): 4}
+    family = Family("a", "A.", "self: a", dict.items, has_varying_labels=True)
 
-    assert lines_of(format_series("a", series)) == ['a{b="1"} 1', 'a{b="2"} 2', 'a{b="4",c="3"} 3', "a 4"]
+    assert lines_of(render_family(family, series, {})) == ['a{b="1"} 1', 'a{b="2"} 2', 'a{b="4",c="3"} 3', "a 4"]
 
 
 @pytest.mark.parametrize("character", ["a", "é", "語", "🔥"])
@@ -68,10 +70,10 @@ def test_long_labels_are_cut_to_the_limit_in_bytes_and_stay_different(character)
     longest = character * (MAX_LABEL_BYTES // len(character.encode()))
     texts = [longest, longest + character, f"{longest}{character}2"]
 
-    lines = format_samples("a", ["own"], [((text,), 1) for text in texts], {"agent": texts[1]})
+    text = render_family(TABLE[0], [((each, ""), 1) for each in texts], {"agent": texts[1]})
 
-    samples = [sample for family in text_string_to_metric_families(lines.decode()) for sample in family.samples]
-    whole, first, second = (sample.labels["own"] for sample in samples)
+    samples = [sample for family in text_string_to_metric_families(text.decode()) for sample in family.samples]
+    whole, first, second = (sample.labels["member"] for sample in samples)
     assert whole == longest
     assert first != second
     assert first.startswith(character * 500)
@@ -84,3 +86,30 @@ def test_first_of_duplicate_samples_wins():
     family: Family[None] = Family("a", "A. ", "self: a", lambda _: duplicates, ("member",))
 
     assert lines_of(render_family(family, None, {})) == ['a{member="s1"} 1', 'a{member="s2"} 2']
+
+
+TEXTS = st.sampled_from(["", "a", "a b", '"} 1', "# EOF\n", "\r", "\\"])
+SAMPLES = st.lists(st.tuples(st.tuples(TEXTS, TEXTS), st.sampled_from([0, 1, 2.5, 1.8e9, float("nan")])), max_size=5)
+
+
+@settings(deadline=None)
+@given(rounds=st.lists(st.tuples(SAMPLES, SAMPLES), max_size=4))
+def test_reused_lines_are_the_same_as_new_lines(rounds):
+    cache = LineCache()
+    labels = {"agent": "s 1"}
+
+    for samples in rounds:
+        anew = tuple(render_family(family, own, labels) for family, own in zip(TABLE, samples, strict=True))
+        assert cache.render(TABLE, samples, labels) == anew
+
+
+def test_only_the_labels_of_new_series_are_encoded(monkeypatch):
+    sections = Sections()
+    sections.render(TABLE[0], [[(("old", ""), 1), (("gone", ""), 1)]])
+    encoded = MagicMock(wraps=lines.encode_series)
+    monkeypatch.setattr(lines, "encode_series", encoded)
+
+    _, chunks = sections.render(TABLE[0], [[(("new", ""), 3), (("old", ""), 2)]])
+
+    assert [line.value for line in lines_of(b"".join(chunks))] == [3, 2]
+    assert [list(values) for call in encoded.call_args_list for values in call.args[2]] == [["new", ""]]

@@ -6,6 +6,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.lifecycle import SETTLE_SECONDS, Alerts, next_alerts
 from nomad_exporter.problems.alerts.table import Topic
@@ -86,7 +87,7 @@ class Run:
 
     @property
     def due_lines(self):
-        lines = lines_of(exposition(alert_sections(self.alerts)))
+        lines = lines_of(exposition(alert_sections(self.alerts, Sections())))
         return [line for line in lines if line.startswith("nomad_alert_due")]
 
     def values_of(self, label, alert):
