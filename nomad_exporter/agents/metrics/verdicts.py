@@ -9,7 +9,7 @@ from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.nomad.sources import SELF, Source
+from nomad_exporter.nomad.sources import HEALTH, SELF, Source
 from nomad_exporter.output.metrics.family import Family, Samples, one
 
 
@@ -61,8 +61,11 @@ def _up(agent: AgentAtScrape) -> Samples:
         return one(0)  # The token is withheld only from a dead server, so no poll of self will show its death.
     if state.last is None:
         return ()
-    # If a client stops responding during its rest, the next poll of self may be minutes away.
-    rest = 0.0 if snapshot.consecutive_failures else state.last.rest
+    rest = state.last.rest
+    silent_since = snapshot[HEALTH].failing_since
+    if silent_since and snapshot.consecutive_failures:
+        # The rest ends when a client stops responding, although the next poll of self may be minutes away.
+        rest = min(rest, max(0.0, silent_since.since(state.last.ended)))
     # An old answer is not "up": the poller may be stuck, for example in name resolution.
     is_fresh = agent.now.since(state.last.ended) <= agent.max_age + rest
     return one(int(state.failure is None and is_fresh))

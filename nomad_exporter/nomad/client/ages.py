@@ -16,7 +16,10 @@ MIN_AGE = 60.0
 """The lowest mean age in seconds. The mean is higher if new connections would take more than ``MAX_SHARE``."""
 
 MIN_AGE_OF_DISCOVERED_CLIENT = 600.0
-"""Replaces ``MIN_AGE``. Discovery follows the address of such a client, so only its certificate can change unseen."""
+"""Replaces ``MIN_AGE``. Discovery follows the address of such a client.
+
+A renewed certificate, or a firewall that blocks only new connections, is seen that much later.
+"""
 
 SHORTEST_LIFETIME = 24 * 3600.0
 """A certificate with a shorter lifetime keeps ``MIN_AGE``.

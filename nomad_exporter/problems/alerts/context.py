@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from typing import Any
 
 from nomad_exporter.agents.judge.all_agents import AgentState
 from nomad_exporter.agents.judge.cluster import ClusterState
@@ -16,12 +17,19 @@ from nomad_exporter.cluster.jobs.judge.region import JobsGap
 from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey
+from nomad_exporter.nomad.sources import HEALTH, SELF, AgentSource
 from nomad_exporter.problems.finders.failed_polls import find_unreadable_regions
 from nomad_exporter.problems.kinds import MISSING_NODES, Kind
 from nomad_exporter.problems.problem import ExportedProblem, PendingAllClear, Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.situation.detection import Detection, find_detection
 from nomad_exporter.problems.situation.region_nodes import last_known_nodes
 from nomad_exporter.problems.situation.situation import Situation
+
+MAX_HEAD_START = 45.0
+"""The longest rest of up to 2,000 clients. The rests of a larger fleet would use up the whole wait of an alert."""
+
+_SHOWN_BY: Mapping[Kind, AgentSource[Any]] = {Kind.CLIENT_SILENT: HEALTH, Kind.AGENT_NOT_READY: SELF}
+"""The source whose poll shows each fault of a client."""
 
 _ByKind = Mapping[tuple[RegionKey, Kind], Sequence[Problem]]
 
@@ -62,6 +70,14 @@ class Context:
     def words_of(self, problem: Problem) -> ExportedProblem | None:
         """Return the summary and the remedy of a problem, if it is listed or awaits its all-clear."""
         return self._exported.get(problem.key)
+
+    def head_start(self, problem: Problem) -> float:
+        """Return the seconds for which a client's rest may have hidden its problem. The alert waits that much less."""
+        source = _SHOWN_BY.get(problem.kind)
+        if source is None:
+            return 0.0
+        snapshot = self.snapshots.get((problem.region.cluster, problem.name))
+        return min(snapshot[source].rest, MAX_HEAD_START) if snapshot else 0.0
 
     def regions_of(self, cluster: str) -> Sequence[RegionKey]:
         """Return the ``regions`` of a cluster."""

@@ -88,10 +88,10 @@ class Fleet:
     def run(self, seconds: float) -> None:
         self.loop.run_until(self.loop.now + seconds)
 
-    def run_to_poll(self, name: str) -> None:
+    def run_to_poll(self, name: str, path: str = HEALTH) -> None:
         """Let time pass until just after the next poll of a client, so that a whole rest follows."""
-        polls = len(self.requests[name, HEALTH])
-        while len(self.requests[name, HEALTH]) == polls:
+        polls = len(self.requests[name, path])
+        while len(self.requests[name, path]) == polls:
             self.run(0.5)
         self.run(0.1)
 
@@ -467,6 +467,29 @@ def test_rest_does_not_delay_the_alert_about_a_client_whose_node_cannot_be_read(
     fault(fleet.cluster, "c0")
 
     assert fleet.seconds_until(lambda: fleet.alerts("c0") == {"NomadAgentNotLive"}) <= REBOOT + TICK_SECONDS
+
+
+@pytest.mark.ci
+def test_rest_does_not_delay_the_alert_about_a_cut_off_client_that_the_servers_still_wait_for(start: Start) -> None:
+    fleet = start(101, layout="listed", timing=replace(TIMING, heartbeat_grace=3600.0), seconds=120)
+    fleet.run_to_poll("c0", SELF)
+    cut_off(fleet.cluster, "c0")
+
+    fleet.run(10 + 10 + 600 + TICK_SECONDS)  # The shortest TTL, the grace of the verdict, and the wait of the alert.
+    due = fleet.exporter.site.record(fleet.loop.clock()).alerts.due
+
+    assert [dict(labels)["alert"] for labels in due] == ["NomadOtherProblem"]
+
+
+@pytest.mark.ci
+def test_one_lost_poll_of_health_does_not_end_up(start: Start) -> None:
+    fleet = start(101)
+    fleet.run_to_poll("c0", SELF)
+    fleet.run(44)
+    fleet.failures["c0", HEALTH] = Failure(FailureReason.TIMEOUT, "no response")
+    fleet.run_to_poll("c0")
+
+    assert re.search(r"agent_up{.*} 1", fleet.text("/metrics?agent=c0"))
 
 
 @pytest.mark.ci
