@@ -33,6 +33,12 @@ MAX_THREADS = 1000
 GRACE_SECONDS = 0.1
 """How long a thread may take after the deadline to hand in its reading."""
 
+REUSE_SHARE = 0.25
+"""For what share of a round the second poll of a client waits for the connection of the first.
+
+Two polls at once need two TLS handshakes, which take most of the time of a check about hundreds of clients.
+"""
+
 NOT_POLLED = Failure(FailureReason.INTERNAL, "not polled: the time of the check was used up by other agents")
 """The failure of a poll that never began."""
 
@@ -60,6 +66,7 @@ def poll_once(
     """
     began = clock()
     deadline = began + seconds
+    reuse_until = began + REUSE_SHARE * seconds
     polls = {agent: _AgentPolls(agent, wire, sources, clock, budget) for agent, wire in wires.items()}
     # A worker is one call of ``_AgentPolls.work``. An agent gets one worker for each of its ``initial_sources``, so
     # that a slow response about health leaves the other sources their full time. The first worker of every agent is
@@ -71,7 +78,7 @@ def poll_once(
     threads = min(MAX_THREADS, budget.max_threads)
     workers_per_thread = max(1, math.ceil(len(workers) / threads))
     max_timeout = seconds / workers_per_thread
-    functions = [partial(agent_polls.work, deadline, max_timeout) for agent_polls in workers]
+    functions = [partial(agent_polls.work, deadline, max_timeout, reuse_until) for agent_polls in workers]
     run_until(deadline + GRACE_SECONDS, clock, functions, threads)
     return {agent: agent_polls.final_readings(began, seconds) for agent, agent_polls in polls.items()}
 
@@ -98,13 +105,23 @@ class _AgentPolls:
         self._clock = clock
         self._budget = budget
         self._lock = threading.Lock()
+        self._has_worker = False
+        self._has_reading = threading.Event()
         self._claims: dict[Source[Any], _Claim] = {}
         self._readings: dict[AgentSource[Any], Reading[Any]] = {}
         self.initial_sources = sources_to_poll(Snapshot(agent), sources)
         """The sources that can be polled before the role of the agent is known."""
 
-    def work(self, deadline: Instant, max_timeout: float) -> None:
-        """Poll one unclaimed source after the other, until no source or no time is left."""
+    def work(self, deadline: Instant, max_timeout: float, reuse_until: Instant) -> None:
+        """Poll one unclaimed source after the other, until no source or no time is left.
+
+        A client's second worker begins when the first poll has ended, but no later than ``reuse_until``.
+        """
+        with self._lock:
+            is_second_worker = self._has_worker
+            self._has_worker = True
+        if is_second_worker and self._agent.is_client:
+            self._has_reading.wait(reuse_until.since(self._clock()))
         while True:
             timeout = min(max_timeout, deadline.since(self._clock()))
             if timeout <= 0:
@@ -115,6 +132,7 @@ class _AgentPolls:
             reading = _poll_safely(source, self._wire, self._clock, timeout)
             with self._lock:
                 self._readings[source] = self._excuse_unfair_timeout(reading)
+            self._has_reading.set()
 
     def _claim(self, timeout: float) -> AgentSource[Any] | None:
         """Claim the next source for a poll of ``timeout`` seconds. Return None if no source is left."""

@@ -15,6 +15,7 @@ from nomad_exporter.cli.check import polls
 from nomad_exporter.cli.check.collect import Collector
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire
@@ -29,6 +30,8 @@ LEADERLESS = "2.0.5/no-leader/s3-follower"
 
 OTHER_PATHS = (SELF.path, MEMBERS.path, AUTOPILOT.path)
 HEALTH_PATHS = {STALE_PATH, HEALTH.path}
+
+KNOWN_CLIENT = replace(AGENT, roles=frozenset({Role.CLIENT}))
 
 
 class BlockedWire(FakeWire):
@@ -181,6 +184,15 @@ def test_blocked_health_does_not_delay_other_sources(end_of_test: threading.Even
     assert snapshot[HEALTH].failure
     assert snapshot[SELF].answer
     assert snapshot[MEMBERS].answer
+
+
+def test_blocked_health_of_a_client_leaves_time_for_self(end_of_test: threading.Event) -> None:
+    wire = BlockedWire(replies(CLIENT), HEALTH_PATHS, end_of_test)
+
+    (snapshot,) = collect({KNOWN_CLIENT: wire}, [HEALTH, SELF], clock.now, SHORTEST_DEADLINE)
+
+    assert snapshot[SELF].answer
+    assert dict(wire.requests)[SELF.path] <= (1 - polls.REUSE_SHARE) * SHORTEST_DEADLINE, "it waited for health"
 
 
 def test_answers_before_timeout_are_kept(end_of_test: threading.Event) -> None:
