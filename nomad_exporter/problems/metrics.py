@@ -8,9 +8,7 @@ from collections.abc import Iterator, Sequence
 from nomad_exporter.base.text import truncate
 from nomad_exporter.output.metrics.family import Family, Samples
 from nomad_exporter.output.metrics.formats import Section
-from nomad_exporter.output.metrics.lines import (
-    Sections,
-)
+from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.alerts.judgements import AlertJudgement
 from nomad_exporter.problems.alerts.lifecycle import Alerts
 from nomad_exporter.problems.problem import ExportedProblem

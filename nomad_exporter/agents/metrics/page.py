@@ -20,13 +20,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.sources import SELF, Source
 from nomad_exporter.output.metrics.family import Header, Lifetime
 from nomad_exporter.output.metrics.formats import Section
-from nomad_exporter.output.metrics.lines import (
-    Chunks,
-    Sections,
-    render_family,
-    table_samples,
-    table_sections,
-)
+from nomad_exporter.output.metrics.lines import Chunks, Sections, render_family, table_samples, table_sections
 
 UNKNOWN_LIMIT = 200
 """Maximum number of families of unknown stats in one exposition, over all agents."""

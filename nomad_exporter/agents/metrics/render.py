@@ -57,7 +57,7 @@ class RenderedAnswer(Struct, frozen=True):
     answer: object = None
     """The answer whose samples the ``chunks`` show. None if the budget has left out some of its series.
 
-    Keeping the samples instead would take a tenth more memory.
+    The snapshot keeps the answer anyway, while its samples would take more memory.
     """
     unknown: Mapping[str, tuple[Header, bytes]] = {}
     """The header and the chunk of each unknown stat, by the name of its family."""

@@ -14,9 +14,7 @@ from nomad_exporter.cluster.nodes.read.node import DOWN
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.output.metrics.family import Family, Samples, counts, one
 from nomad_exporter.output.metrics.formats import Section
-from nomad_exporter.output.metrics.lines import (
-    Sections,
-)
+from nomad_exporter.output.metrics.lines import Sections
 
 DISCOVERED_STATES = ("polled", "filtered", "refused", "retired")
 """The values of the label ``state``."""

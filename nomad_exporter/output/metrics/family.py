@@ -70,7 +70,7 @@ class Family(Generic[T]):
     def header(self) -> Header:
         return Header(self.name, self.type, f"{self.help} ({self.origin})")
 
-    def name_labels(self, own_labels: OwnLabels) -> dict[str, str]:
+    def labels_by_name(self, own_labels: OwnLabels) -> dict[str, str]:
         """Return the labels of a sample by their names."""
         if self.has_varying_labels:
             return dict(own_labels)

@@ -1,7 +1,7 @@
 """Prometheus' text formats, as prometheus_client writes them.
 
-``lines.py`` has samples encoded when they change, and a scrape only puts them below their headers. Encoding all
-of them at each scrape would take ten times the CPU time. Text 0.0.4 and OpenMetrics 1.0 have the same sample lines.
+Samples are encoded when they change, and a scrape only puts them below their headers. Encoding all of them at each
+scrape would take ten times the CPU time. Text 0.0.4 and OpenMetrics 1.0 have the same sample lines.
 """
 
 from __future__ import annotations

@@ -82,7 +82,7 @@ def _unique(samples: Samples) -> dict[OwnLabels, Number]:
 
 
 def _encode_new_series(family: Family[Any], new: Iterable[OwnLabels], labels: Labels) -> Iterator[bytes]:
-    all_labels = ({**labels, **family.name_labels(own_labels)} for own_labels in new)
+    all_labels = ({**labels, **family.labels_by_name(own_labels)} for own_labels in new)
     for names, alike in groupby(all_labels, key=tuple):
         yield from encode_series(family.name, names, [each.values() for each in alike])
 

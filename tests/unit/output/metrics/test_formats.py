@@ -13,13 +13,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from nomad_exporter.output.metrics import lines
 from nomad_exporter.output.metrics.family import Family, Sample
 from nomad_exporter.output.metrics.formats import MAX_LABEL_BYTES, Format, encode
-from nomad_exporter.output.metrics.lines import (
-    LineCache,
-    Sections,
-    render_family,
-    render_table,
-    table_sections,
-)
+from nomad_exporter.output.metrics.lines import LineCache, Sections, render_family, render_table, table_sections
 from tests.support.rendering import exposition
 from tests.support.scraping import lines_of
 
