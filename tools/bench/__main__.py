@@ -1,4 +1,4 @@
-"""Measure the exporter beside other programs, in turn, and print the medians with their spread, as Markdown.
+"""Measure the exporter beside other programs, and print the medians with their spread, as Markdown.
 
 Run it on an idle machine with two cores or more. What needs Prometheus is left out without it.
 """
@@ -18,8 +18,18 @@ from pathlib import Path
 from statistics import median
 
 from tools import rules
-from tools.bench import broken_jobs, check_cost, discovered, fleet, job_cost, room_cost, rule_cost, rule_series
-from tools.bench.builds import Build, Figures, Rows, in_turn
+from tools.bench import (
+    broken_jobs,
+    check_cost,
+    discovered,
+    fleet,
+    interfaces,
+    job_cost,
+    room_cost,
+    rule_cost,
+    rule_series,
+)
+from tools.bench.builds import Build, Figures, Rows, at_once, in_turn
 from tools.bench.job_cost import Load
 from tools.bench.jobs import JobsAPI
 from tools.bench.polling import measure_fleet
@@ -34,6 +44,9 @@ FOLLOWER = "2.0.5/healthy/s1-follower"
 
 JOBS_BY_FLEET = {300: 1000, 20_000: 10_000}
 """The jobs of the discovered fleets that have any, by the number of clients."""
+
+INTERFACE_LAYOUTS = (Layout(17), Layout(430))
+"""The clusters in which the responses and the commands are timed."""
 
 BROKEN_JOBS = 1000
 """The size of the region in which no job finds a client."""
@@ -59,15 +72,19 @@ def measure_agents(repeats: int, others: Sequence[Path]) -> Table:
     return table
 
 
-def measure_listed(sizes: Sequence[int], repeats: int, seconds: float, others: Sequence[Path]) -> Table:
-    """Measure fleets of these sizes, whose clients are listed in a file."""
+def measure_listed(sizes: Sequence[int], repeats: int, others: Sequence[Path]) -> Table:
+    """Measure fleets of these sizes, whose clients are listed in a file. The ``others`` get no huge fleet."""
+    table: dict[str, Sequence[Figures]] = {}
+    for size in sizes:
+        builds = others if size < discovered.HUGE_FLEET else []
+        with_others = partial(at_once, partial(_measure_listed_fleet, size), builds, ["cores", "peak MB"])
+        table |= repeat_together(f"{size:,} listed clients", with_others, repeats)
+    return table
+
+
+def _measure_listed_fleet(size: int, build: Build) -> Rows:
     with fleet.running(CLIENT) as port, tempfile.TemporaryDirectory() as folder:
-        configs = {f"{size:,}": fleet.write_config(Path(folder), port, size) for size in sizes}
-
-        def measure(build: Build) -> Rows:
-            return {name: measure_fleet(config, seconds, build) for name, config in configs.items()}
-
-        return repeat_together("listed clients", partial(in_turn, measure, others, ["cores"]), repeats)
+        return {f"{size:,}": measure_fleet(fleet.write_config(Path(folder), port, size), build)}
 
 
 def measure_discovered(sizes: Sequence[int], repeats: int, others: Sequence[Path]) -> Table:
@@ -75,22 +92,34 @@ def measure_discovered(sizes: Sequence[int], repeats: int, others: Sequence[Path
     table: dict[str, Sequence[Figures]] = {}
     for size in sizes:
         measure = partial(_measure_discovered_fleet, size)
-        with_others = partial(in_turn, measure, others, ["cores", "peak MB", "scrape CPU ms"])
+        compare = at_once if size < discovered.HUGE_FLEET else in_turn
+        with_others = partial(compare, measure, others, ["cores", "peak MB", "scrape CPU ms"])
         table |= repeat_together(f"{size:,} discovered clients", with_others, repeats)
     return table
 
 
 def _measure_discovered_fleet(size: int, build: Build) -> Rows:
-    """Measure a fleet at rest. Then a few clients fail, or half of the clients of a huge fleet."""
+    """Measure a fleet at rest. Then a few clients fail, or half of the clients of a huge fleet of this checkout."""
     jobs = JOBS_BY_FLEET.get(size, 0)
     name = f"{size:,} with {jobs:,} jobs" if jobs else f"{size:,}"
     with discovered.running_setup(SERVER, CLIENT, size, JobsAPI(jobs, time.time()), build) as setup:
         at_rest = discovered.measure_cost(setup)
         if size < discovered.HUGE_FLEET:
             return {name: {**at_rest, **discovered.measure_delays(setup)}}
+        if build:
+            return {name: at_rest}
         announce("  measuring the failure of half the fleet")
         outage = {f"{size:,}, {stage}": figures for stage, figures in discovered.measure_outage(setup).items()}
         return {name: at_rest, **outage}
+
+
+def measure_interfaces(repeats: int, others: Sequence[Path]) -> Table:
+    """Measure the responses and the commands in each of the ``INTERFACE_LAYOUTS``, also with the ``others``."""
+    table: dict[str, Sequence[Figures]] = {}
+    for layout in INTERFACE_LAYOUTS:
+        measure = partial(interfaces.measure, SERVER, CLIENT, layout, others)
+        table |= repeat_together(f"the interfaces with {layout}", measure, repeats)
+    return table
 
 
 def measure_jobs(sizes: Sequence[int], repeats: int, others: Sequence[Path]) -> Table:
@@ -253,11 +282,15 @@ def _measure_agent_tables(arguments: argparse.Namespace) -> TitledTables:
 
 
 def _measure_listed_tables(arguments: argparse.Namespace) -> TitledTables:
-    yield "Listed clients", measure_listed(arguments.clients, arguments.repeats, arguments.seconds, arguments.other)
+    yield "Listed clients", measure_listed(arguments.clients, arguments.repeats, arguments.other)
 
 
 def _measure_discovered_tables(arguments: argparse.Namespace) -> TitledTables:
     yield "Discovered clients", measure_discovered(arguments.discovered, arguments.repeats, arguments.other)
+
+
+def _measure_interface_tables(arguments: argparse.Namespace) -> TitledTables:
+    yield "Interface", measure_interfaces(arguments.repeats, arguments.other)
 
 
 def _measure_job_tables(arguments: argparse.Namespace) -> TitledTables:
@@ -289,6 +322,7 @@ _PARTS: Mapping[str, Callable[[argparse.Namespace], TitledTables]] = {
     "agents": _measure_agent_tables,
     "listed": _measure_listed_tables,
     "discovered": _measure_discovered_tables,
+    "interfaces": _measure_interface_tables,
     "jobs": _measure_job_tables,
     "crashes": _measure_crash_tables,
     "checks": _measure_check_tables,
@@ -302,10 +336,9 @@ def main() -> None:
     """Measure what the arguments select, and print the tables."""
     parser = argparse.ArgumentParser(prog="python -m tools.bench", description=__doc__)
     parser.add_argument("--repeats", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=15.0, help="how long each listed fleet is polled")
-    parser.add_argument("--clients", type=int, nargs="+", default=[2500, 4000], help="sizes of listed fleets")
+    parser.add_argument("--clients", type=int, nargs="+", default=[300, 1000, 10_000], help="sizes of listed fleets")
     parser.add_argument(
-        "--discovered", type=int, nargs="+", default=[100, 300, 1000, 10_000, 20_000], help="sizes of discovered fleets"
+        "--discovered", type=int, nargs="+", default=[40, 300, 1000, 20_000], help="sizes of discovered fleets"
     )
     parser.add_argument("--jobs", type=int, nargs="+", default=[1000, 10000], help="numbers of jobs")
     parser.add_argument(

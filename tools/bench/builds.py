@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tools.progress import announce
@@ -33,6 +34,16 @@ def in_turn(measure: Callable[[Build], Rows], others: Sequence[Path], compared: 
         announce(f"  measuring the same with {build.name}")
         theirs[build] = measure(build)
     return side_by_side(own, theirs, compared)
+
+
+def at_once(measure: Callable[[Build], Rows], others: Sequence[Path], compared: Collection[str]) -> Rows:
+    """Return the same rows as ``in_turn``, but measure all builds at the same time. Together they must fit into a core.
+
+    The speed of a shared core changes from minute to minute, so these ratios are more exact.
+    """
+    with ThreadPoolExecutor(1 + len(others)) as threads:
+        own, *theirs = threads.map(measure, [None, *others])
+    return side_by_side(own, dict(zip(others, theirs, strict=True)), compared)
 
 
 def side_by_side(own: Rows, others: Mapping[Path, Rows], compared: Collection[str]) -> Rows:

@@ -2,7 +2,7 @@
 
 The exporter has the default settings, and is scraped as often as the manual says. The region is busy, so the
 exporter fetches the whole list of nodes every time. The figures lack the reads of the room, which ``room_cost.py``
-measures.
+measures. They also lack the handshakes with clients whose connections are replaced only after ten minutes.
 
 - ``cores``: the share of a core that the exporter takes, including the scrapes
 - ``scrape CPU ms``: the median CPU time of the exporter during a scrape, without the estimated share of the polls
@@ -53,8 +53,10 @@ from tools.bench.jobs import JobsAPI
 from tools.bench.nodes import listed_node, node_name
 from tools.bench.polling import (
     INTERVAL,
+    MEASURED_SECONDS,
     SETTLE_SECONDS,
     cpu_seconds,
+    find_not_ready,
     find_values,
     in_background,
     peak_bytes,
@@ -63,9 +65,6 @@ from tools.bench.polling import (
     timed_scrape,
 )
 from tools.bench.region import Region
-
-MEASURED_SECONDS = 60.0
-"""How long the cost is measured: two rounds of discovery, and at least two scrapes."""
 
 FAILURE_SECONDS = 210.0
 """How long the cost of a mass failure is measured: one interval of health, and the time to report the last client."""
@@ -187,15 +186,10 @@ def _measure(setup: Setup, seconds: float, failed: AbstractSet[bytes] = frozense
         "scrape max s": max(scrape.seconds for scrape in scrapes),
         "series": page.count(b"\n") - page.count(b"\n#") - 1,
         **slowest_probe,
-        "healthy not ready": max(len(_not_ready(scrape) - failed) for scrape in scrapes),
+        "healthy not ready": max(len(find_not_ready(gzip.decompress(scrape.body)) - failed) for scrape in scrapes),
         "nodes kB in 15 s": list_bytes / 1000 * INTERVAL / took,
         **delay,
     }
-
-
-def _not_ready(scrape: _Scrape) -> set[bytes]:
-    """Return the names of the agents that are not ready."""
-    return set(re.findall(rb'\nnomad_agent_ready{agent="(.*?)".*} 0\b', gzip.decompress(scrape.body)))
 
 
 def _cpu_of_scrape(scrapes: Sequence[_Scrape], used: float, took: float) -> float:

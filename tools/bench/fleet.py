@@ -87,10 +87,10 @@ def controlled(recording: str, *certificates: Path) -> Iterator[Fleet]:
 
 
 def write_config(folder: Path, port: int, agents: int) -> Path:
-    """Write a configuration file that lists so many ``agents``."""
+    """Write a configuration file that lists so many ``agents`` as clients."""
     file = folder / f"{agents}-{port}.yml"
     fleet = [{"name": f"c{number}", "address": f"http://{node_host(number)}:{port}"} for number in range(agents)]
-    file.write_text(json.dumps({"agents": fleet}))  # JSON is YAML, too.
+    file.write_text(json.dumps({"defaults": {"role": "client"}, "agents": fleet}))  # JSON is YAML, too.
     return file
 
 

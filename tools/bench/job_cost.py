@@ -1,8 +1,8 @@
 """What jobs cost, beside the same exporter without jobs.
 
 Each row is one exporter with all ACL capabilities for jobs, which monitors one server without nodes. All exporters run
-at the same time, so a scrape can wait for a core. ``job_model.py`` has the mix of jobs, none of which has service
-checks. Each change scales one service. In the row *all broken*, every job is a service that finds no client.
+at the same time. ``job_model.py`` has the mix of jobs, none of which has service checks. Each change scales one
+service. In the row *all broken*, every job is a service that finds no client, and has an alert.
 
 - ``kB in 15 s``: all that the server sends, including headers and its answers to the other polls
 - ``added MB``: the peak of the resident memory, minus that of the exporter without jobs
@@ -25,6 +25,7 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
+from nomad_exporter.nomad.sizes import MIB
 from tests.support.exporter import Exporter, running
 from tools.bench.builds import Build, Figures, Rows, side_by_side, variables_of_build
 from tools.bench.fleet import on_core
@@ -41,8 +42,8 @@ JOBS_INTERVAL = 30.0
 SHORT_INTERVAL = 5.0
 """The interval between reads at the exporter's start, when 10,000 jobs need several reads."""
 
-SETTLING_SECONDS = 120.0
-"""The time before the first measurement, in which the problems of broken jobs are confirmed."""
+MAX_SETTLING_SECONDS = 900.0
+"""How long the first measurement waits until each broken job has its alert."""
 
 SCRAPES = 4
 """The scrapes of one measurement. Their intervals add up to whole intervals of all polls."""
@@ -96,6 +97,12 @@ class Setup:
             return False
         return page.count(b"\nnomad_job_state{") == self.load.jobs
 
+    def lacks_alerts(self) -> bool:
+        """Return whether the jobs are broken, and some of their alerts are not due yet."""
+        if not self.load.are_queued:
+            return False
+        return gzip.decompress(self.scrape()).count(b"\nnomad_alert_due_timestamp_seconds{") < self.load.jobs
+
     def check(self) -> None:
         """Raise an error if the exporter has not done all its work, which would make its cost look low."""
         if not self.has_read_all_jobs():
@@ -142,7 +149,11 @@ def running_together(recording: str, loads: Sequence[Load]) -> Iterator[Sequence
     """Run a setup for each load at the default intervals within the block. A reference without jobs comes first."""
     with ExitStack() as stack:
         setups = [stack.enter_context(running_at_default_interval(recording, load)) for load in (WITHOUT_JOBS, *loads)]
-        _scrape_in_turn(setups, round(SETTLING_SECONDS / INTERVAL))
+        deadline = time.monotonic() + MAX_SETTLING_SECONDS
+        while any(setup.lacks_alerts() for setup in setups):
+            if time.monotonic() > deadline:
+                raise RuntimeError(f"some broken jobs have no alert after {MAX_SETTLING_SECONDS:g} s")
+            _scrape_in_turn(setups, rounds=1)
         yield setups
 
 
@@ -155,7 +166,7 @@ def measure_costs(setups: Sequence[Setup]) -> Rows:
         _Cost(
             cpu_seconds=(last.cpu_seconds - first.cpu_seconds) / SCRAPES,
             sent_bytes=(last.sent_bytes - first.sent_bytes) / SCRAPES,
-            scrape_seconds=median(seconds),
+            scrape_cpu_seconds=median(seconds),
             peak_bytes=last.peak_bytes,
         )
         for first, last, seconds in zip(before, after, scrapes, strict=True)
@@ -166,19 +177,20 @@ def measure_costs(setups: Sequence[Setup]) -> Rows:
     for setup, cost in zip(setups, costs, strict=True):
         by_build.setdefault(setup.load.build, {})[str(setup.load)] = _figures(cost, costs[0])
     others = {build: rows for build, rows in by_build.items() if build}
-    return side_by_side(by_build[None], others, ["CPU ms in 15 s", "scrape ms"])
+    return side_by_side(by_build[None], others, ["CPU ms in 15 s", "scrape CPU ms", "peak MB"])
 
 
 def _scrape_in_turn(setups: Sequence[Setup], rounds: int) -> list[list[float]]:
-    """Scrape each setup once in each of ``rounds`` intervals. Return the seconds of the scrapes of each setup."""
+    """Scrape each setup once in each of ``rounds`` intervals. Return the CPU seconds of the scrapes of each setup."""
     durations: list[list[float]] = [[] for _ in setups]
     due = time.monotonic()
     with on_core(1):
         for _ in range(rounds):
             for setup, own_durations in zip(setups, durations, strict=True):
-                began = time.monotonic()
+                pid = setup.exporter.process.pid
+                before = cpu_seconds(pid)
                 setup.scrape()
-                own_durations.append(time.monotonic() - began)
+                own_durations.append(cpu_seconds(pid) - before)
                 due += INTERVAL / len(setups)
                 time.sleep(max(due - time.monotonic(), 0))
     return durations
@@ -199,7 +211,7 @@ class _Cost:
 
     cpu_seconds: float
     sent_bytes: float
-    scrape_seconds: float
+    scrape_cpu_seconds: float
     peak_bytes: int
 
 
@@ -212,8 +224,9 @@ def _figures(cost: _Cost, reference: _Cost) -> Figures:
     return {
         "CPU ms in 15 s": 1000 * cost.cpu_seconds,
         "of CPU without jobs": cost.cpu_seconds / reference.cpu_seconds,
-        "scrape ms": 1000 * cost.scrape_seconds,
-        "of scrape without jobs": cost.scrape_seconds / reference.scrape_seconds,
+        "scrape CPU ms": 1000 * cost.scrape_cpu_seconds,
+        "of scrape without jobs": cost.scrape_cpu_seconds / reference.scrape_cpu_seconds,
         "kB in 15 s": cost.sent_bytes / 1000,
+        "peak MB": cost.peak_bytes / MIB,
         "added MB": (cost.peak_bytes - reference.peak_bytes) / 1e6,
     }

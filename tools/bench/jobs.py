@@ -129,7 +129,7 @@ class JobsAPI:
             return []
         if "Restarts" in query["filter"]:
             return self._unstable_allocations()
-        if query["filter"].startswith('DesiredStatus == "run" and ClientStatus == "running" and Job.Type'):
+        if 'DesiredStatus == "run" and ClientStatus == "running" and Job.Type' in query["filter"]:
             return self._placements()
         raise LookupError(f"unknown filter {query['filter']}")
 

@@ -1,8 +1,9 @@
 """What the polls of listed agents cost, and the means by which all tables measure an exporter.
 
-The polls are measured alone first. Then the exporter is scraped while it gets fifty probes a second.
+The exporter is scraped every 15 seconds. Afterwards, it is scraped again while it gets fifty probes a second.
 
-- ``cores``: the share of a core that the polls take
+- ``cores``: the share of a core that the exporter takes, including the scrapes
+- ``not ready``: the most clients that a scrape has called not ready
 - ``late``: how long after its scheduled time a poll starts
 - ``probe``: the time for one request to ``/health/live``
 - ``ready s``: the time from the exporter's start until it has polled every agent once
@@ -20,11 +21,11 @@ from pathlib import Path
 
 import requests
 
+from nomad_exporter.nomad.sizes import MIB
 from tests.support.exporter import running
 from tests.support.waiting import eventually
 from tools.bench.builds import Build, Figures, variables_of_build
 from tools.bench.fleet import on_core
-from tools.soak import vitals
 
 MAX_READY_SECONDS = 300.0
 SETTLE_SECONDS = 5.0
@@ -33,44 +34,46 @@ SETTLE_SECONDS = 5.0
 PROBE_SECONDS = 0.02
 SCRAPES = 3
 
+MEASURED_SECONDS = 60.0
+"""How long the cost is measured: two rounds of discovery, and up to 2,000 clients a poll of each source."""
+
 INTERVAL = 15.0
 """The default interval: each source is polled at least once in it."""
 
 _HEADERS_OF_PROMETHEUS = {"Accept": "application/openmetrics-text;version=1.0.0", "Accept-Encoding": "gzip"}
 
 
-def measure_fleet(config: Path, seconds: float, build: Build) -> Figures:
-    """Return what the polls of the agents in a file cost alone, and how long scrapes and probes take afterwards."""
+def measure_fleet(config: Path, build: Build) -> Figures:
+    """Return what the agents in a file cost, and how long scrapes and probes take afterwards."""
     began = time.monotonic()
     variables = variables_of_build(build)
     with on_core(0), running("--config.file", str(config), env=variables) as exporter, on_core(1):
+        pid = exporter.process.pid
         eventually(lambda: exporter.get("/-/ready").ok, MAX_READY_SECONDS)
         ready = time.monotonic() - began
         time.sleep(SETTLE_SECONDS)
-        first, _ = timed_scrape(exporter.url)
-        before = vitals(exporter.process.pid)
+        bodies = [timed_scrape(exporter.url)[0]]
+        cpu_before = cpu_seconds(pid)
         measured_since = time.monotonic()
-        time.sleep(seconds)
-        after = vitals(exporter.process.pid)
+        for number in range(1, round(MEASURED_SECONDS / INTERVAL) + 1):
+            time.sleep(max(0.0, measured_since + number * INTERVAL - time.monotonic()))
+            bodies.append(timed_scrape(exporter.url)[0])
+        used = cpu_seconds(pid) - cpu_before
         took = time.monotonic() - measured_since
-        last, _ = timed_scrape(exporter.url)
         with probing(f"{exporter.url}/health/live?agent=c0") as probes:
             scrapes = [timed_scrape(exporter.url)[1] for _ in range(SCRAPES)]
-            time.sleep(seconds)
-    first = gzip.decompress(first)
-    last = gzip.decompress(last)
-    polls = sum(find_values(last, "polls_total")) - sum(find_values(first, "polls_total"))
-    lateness = find_values(last, "poll_lateness_seconds")
+            time.sleep(INTERVAL)
+        peak = peak_bytes(pid)
+    pages = list(map(gzip.decompress, bodies))
+    polls = sum(find_values(pages[-1], "polls_total")) - sum(find_values(pages[0], "polls_total"))
     return {
         "polls/s": polls / took,
-        "CPU ms/poll": 1000 * (after.cpu - before.cpu) / max(polls, 1),
-        "cores": (after.cpu - before.cpu) / took,
-        "late p50 ms": 1000 * percentile(lateness, 0.5),
-        "late p99 ms": 1000 * percentile(lateness, 0.99),
+        "cores": used / took,
+        "late p99 ms": 1000 * percentile(find_values(pages[-1], "poll_lateness_seconds", 'source="health"'), 0.99),
+        "not ready": max(len(find_not_ready(page)) for page in pages),
         "scrape s": percentile(scrapes, 0.5),
         "probe p99 ms": 1000 * percentile(probes, 0.99),
-        "probe max ms": 1000 * max(probes),
-        "RSS MB": after.rss_mb,
+        "peak MB": peak / MIB,
         "ready s": ready,
     }
 
@@ -118,6 +121,11 @@ def find_values(page: bytes, family: str, last_label: str = "") -> Sequence[floa
     """
     found = re.findall(rb"\nnomad_exporter_%b{.*%b} (\S+)" % (family.encode(), last_label.encode()), page)
     return [float(value) for value in found]
+
+
+def find_not_ready(page: bytes) -> set[bytes]:
+    """Return the names of the agents that are not ready."""
+    return set(re.findall(rb'\nnomad_agent_ready{agent="(.*?)".*} 0\b', page))
 
 
 def cpu_seconds(pid: int) -> float:

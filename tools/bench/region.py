@@ -63,6 +63,8 @@ class Region(JobsServer):
         voter = f"Suffrage:Voter ID:{member['Tags']['id']} Address:{address}"
         own["stats"]["raft"] |= {"latest_configuration": f"[{{{voter}}}]", "num_peers": "0"}
         self._bodies["/v1/agent/self"] = json.dumps(own).encode()
+        self._bodies["/v1/regions"] = b'["global"]'
+        self._bodies["/v1/status/leader?stale"] = json.dumps(address).encode()
         self._bodies["/v1/agent/members"] = json.dumps({"Members": [member]}).encode()
 
     def lose(self, number: int) -> None:
