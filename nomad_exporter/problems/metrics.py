@@ -15,7 +15,7 @@ from nomad_exporter.problems.problem import ExportedProblem
 from nomad_exporter.problems.record.exported import cause_label
 
 MAX_TEXT_LENGTH = 1000
-"""The maximum length of a summary or a remedy, in characters. ``encode_series`` also limits the bytes of a label."""
+"""The maximum length of a summary or a remedy, in characters. ``encode_samples`` also limits the bytes of a label."""
 
 _LABELS = (
     *("nomad_cluster", "nomad_region", "kind", "severity", "confirmed", "nomad_fault", "cause"),

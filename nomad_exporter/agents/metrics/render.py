@@ -23,9 +23,9 @@ from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF, Source
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.output.metrics.family import Family, Header, Samples, one
+from nomad_exporter.output.metrics.formats import Labels
 from nomad_exporter.output.metrics.lines import (
     Chunks,
-    Labels,
     LineCache,
     Lines,
     name_labels,

@@ -12,7 +12,7 @@ from nomad_exporter.cluster.regions.metrics import InRegion, SubjectMetrics, reg
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.job_meta import meta_label
 from nomad_exporter.output.metrics.family import Family, Samples, info, one
-from nomad_exporter.output.metrics.lines import Labels
+from nomad_exporter.output.metrics.formats import Labels
 
 JOBS_PER_HOUR = 40_000
 """How many different jobs a region may have in an hour. A job with new groups, meta or node pool counts again."""

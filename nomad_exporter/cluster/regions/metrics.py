@@ -8,7 +8,7 @@ from typing import Any, Generic, TypeVar
 
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.metrics.family import Family, Samples, T, with_leading_labels
-from nomad_exporter.output.metrics.lines import Labels
+from nomad_exporter.output.metrics.formats import Labels
 
 J = TypeVar("J")
 Item = TypeVar("Item", bound=Hashable)

@@ -70,12 +70,6 @@ class Family(Generic[T]):
     def header(self) -> Header:
         return Header(self.name, self.type, f"{self.help} ({self.origin})")
 
-    def labels_by_name(self, own_labels: OwnLabels) -> dict[str, str]:
-        """Return the labels of a sample by their names."""
-        if self.has_varying_labels:
-            return dict(own_labels)
-        return dict(zip(self.labels, own_labels, strict=True))
-
 
 def one(number: Number | None) -> Samples:
     """Return the only sample of a family without labels, or no sample if the number is unknown."""

@@ -18,7 +18,7 @@ from prometheus_client.exposition import choose_encoder
 from prometheus_client.registry import Collector
 
 from nomad_exporter.nomad.stats import Number
-from nomad_exporter.output.metrics.family import Header
+from nomad_exporter.output.metrics.family import Header, Sample
 
 MAX_HEADERS = 1024
 """The size of the cache of encoded headers, which every scrape needs.
@@ -34,6 +34,8 @@ By default, Mimir accepts values of up to this length.
 """
 
 _MAX_CHARACTER_BYTES = 4
+
+Labels = Mapping[str, str]
 
 Section = tuple[Header, Iterable[bytes]]
 """The header of a family, and its sample lines in chunks."""
@@ -103,15 +105,16 @@ def format_header(header: Header, format: Format) -> bytes:
     return take_apart(encode([metric], format)).header
 
 
-def encode_series(name: str, label_names: Sequence[str], label_values: Iterable[Iterable[str]]) -> Sequence[bytes]:
-    """Return the beginning of a sample line for each of the ``label_values``.
+def encode_samples(name: str, label_names: Sequence[str], samples: Iterable[Sample], labels: Labels) -> bytes:
+    """Return one line for each sample. Each line has the ``labels``, and the sample's values for ``label_names``.
 
-    A label's value of more than ``MAX_LABEL_BYTES`` is cut. Values that differ stay different.
+    A value of more than ``MAX_LABEL_BYTES`` is cut. Values that differ stay different.
     """
-    metric = GaugeMetricFamily(name, "", labels=label_names)
-    for texts in label_values:
-        metric.add_metric([_fit_label(text) for text in texts], 0)
-    return take_apart(encode([metric], Format.TEXT)).series
+    metric = GaugeMetricFamily(name, "", labels=(*labels, *label_names))
+    for label_values, value in samples:
+        metric.add_metric([_fit_label(text) for text in (*labels.values(), *label_values)], value)
+    text = encode([metric], Format.TEXT)
+    return text.removeprefix(take_apart(text).header)
 
 
 def encode_values(values: Collection[Number]) -> Mapping[Number, bytes]:

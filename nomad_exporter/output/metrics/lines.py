@@ -7,16 +7,13 @@ keeps its encoded name and labels, which take most of the time to encode, and ge
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import groupby
+from collections.abc import Iterator, Sequence
 from operator import itemgetter
 from typing import Any, NamedTuple
 
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.output.metrics.family import Family, OwnLabels, Samples, T
-from nomad_exporter.output.metrics.formats import Section, encode_series, encode_values, take_apart
-
-Labels = Mapping[str, str]
+from nomad_exporter.output.metrics.formats import Labels, Section, encode_samples, encode_values, take_apart
 
 Chunks = tuple[bytes, ...]
 """Encoded sample lines, with one chunk for each family of a table, in the order of the table."""
@@ -58,18 +55,33 @@ def render_samples(
     Each line has the ``labels``, besides the sample's own labels. The ``earlier`` lines must have the same ``labels``.
     """
     if earlier is None:
-        earlier = Lines([()] * len(table), (b"",) * len(table))
+        return tuple(_encode(family, own, labels) if own else b"" for family, own in zip(table, samples, strict=True))
     changed = {index: _unique(own) for index, own in enumerate(samples) if own != earlier.samples[index]}
     # Each call of the library has a fixed cost, so one call encodes the values of all families.
     encoded_values = encode_values({value for values in changed.values() for value in values.values()})
     chunks = list(earlier.chunks)
     for index, values in changed.items():
-        _, earlier_series, _ = take_apart(earlier.chunks[index])
-        series = dict(zip(_unique(earlier.samples[index]), earlier_series, strict=True))
-        new = [own_labels for own_labels in values if own_labels not in series]
-        series.update(zip(new, _encode_new_series(table[index], new, labels), strict=True))
+        series = _find_series(earlier.samples[index], earlier.chunks[index])
+        new = [(own_labels, value) for own_labels, value in values.items() if own_labels not in series]
+        if new:
+            series |= _find_series(new, _encode(table[index], new, labels))
         chunks[index] = b"".join([series[own_labels] + encoded_values[value] for own_labels, value in values.items()])
     return tuple(chunks)
+
+
+def _find_series(samples: Samples, chunk: bytes) -> dict[OwnLabels, bytes]:
+    """Return the encoded name and labels of each of the ``samples`` that a ``chunk`` shows."""
+    return dict(zip(_unique(samples), take_apart(chunk).series, strict=True))
+
+
+def _encode(family: Family[Any], samples: Samples, labels: Labels) -> bytes:
+    values = _unique(samples)
+    if not family.has_varying_labels:
+        return encode_samples(family.name, family.labels, values.items(), labels)
+    lines = []
+    for own_labels, value in values.items():
+        lines.append(encode_samples(family.name, (), [((), value)], {**labels, **dict(own_labels)}))
+    return b"".join(lines)
 
 
 def _unique(samples: Samples) -> dict[OwnLabels, Number]:
@@ -79,12 +91,6 @@ def _unique(samples: Samples) -> dict[OwnLabels, Number]:
     for own_labels, value in samples:
         unique.setdefault(own_labels, value)
     return unique
-
-
-def _encode_new_series(family: Family[Any], new: Iterable[OwnLabels], labels: Labels) -> Iterator[bytes]:
-    all_labels = ({**labels, **family.labels_by_name(own_labels)} for own_labels in new)
-    for names, alike in groupby(all_labels, key=tuple):
-        yield from encode_series(family.name, names, [each.values() for each in alike])
 
 
 class LineCache:

@@ -100,10 +100,10 @@ def test_reused_lines_are_the_same_as_new_lines(rounds):
 def test_only_the_labels_of_new_series_are_encoded(monkeypatch):
     sections = Sections()
     sections.render(TABLE[0], [[(("old", ""), 1), (("gone", ""), 1)]])
-    encoded = MagicMock(wraps=lines.encode_series)
-    monkeypatch.setattr(lines, "encode_series", encoded)
+    encoded = MagicMock(wraps=lines.encode_samples)
+    monkeypatch.setattr(lines, "encode_samples", encoded)
 
     _, chunks = sections.render(TABLE[0], [[(("new", ""), 3), (("old", ""), 2)]])
 
     assert [line.value for line in lines_of(b"".join(chunks))] == [3, 2]
-    assert [list(values) for call in encoded.call_args_list for values in call.args[2]] == [["new", ""]]
+    assert [labels for call in encoded.call_args_list for labels, _ in call.args[2]] == [("new", "")]
