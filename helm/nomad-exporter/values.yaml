@@ -144,7 +144,7 @@ extraContainers: []
 initContainers: []
 
 # CPU and memory of the exporter's container.
-# The defaults fit a small cluster. For 300 clients and 1,000 jobs, request 150m and 192Mi.
+# The defaults fit a small cluster. For 300 clients and 1,000 jobs, request 192Mi.
 # See `docs/reference/performance.md`.
 resources:
   requests: {cpu: 100m, memory: 128Mi}
