@@ -145,6 +145,8 @@ class _AgentPolls:
 
     def _applicable_sources(self) -> tuple[AgentSource[Any], ...]:
         """Return the sources that apply to the agent, as far as the readings of this round show its role and health."""
+        if self._agent.is_client:
+            return self.initial_sources  # No answer makes it a server, and a fleet has too many readings to look at.
         snapshot = Snapshot(self._agent)
         for source in self._sources:
             if source in self._readings:
