@@ -36,7 +36,7 @@ GRACE_SECONDS = 0.1
 REUSE_SHARE = 0.25
 """For what share of a round the second poll of a client waits for the connection of the first.
 
-Two polls at once need two TLS handshakes, which take most of the time of a check about hundreds of clients.
+Two polls at once need two TLS handshakes, and handshakes take half of the time of a check about hundreds of clients.
 """
 
 NOT_POLLED = Failure(FailureReason.INTERNAL, "not polled: the time of the check was used up by other agents")
@@ -146,7 +146,7 @@ class _AgentPolls:
     def _applicable_sources(self) -> tuple[AgentSource[Any], ...]:
         """Return the sources that apply to the agent, as far as the readings of this round show its role and health."""
         if self._agent.is_client:
-            return self.initial_sources  # No answer makes it a server, and a fleet has too many readings to look at.
+            return self.initial_sources  # A known client never counts as a server, whatever it answers.
         snapshot = Snapshot(self._agent)
         for source in self._sources:
             if source in self._readings:

@@ -26,7 +26,10 @@ from nomad_exporter.problems.situation.region_nodes import last_known_nodes
 from nomad_exporter.problems.situation.situation import Situation
 
 MAX_HEAD_START = 45.0
-"""The longest rest of up to 2,000 clients. The rests of a larger fleet would use up the whole wait of an alert."""
+"""By how many seconds a rest can shorten the wait of an alert. No client rests longer in a fleet of up to 2,000.
+
+In a larger fleet, a rest can take minutes, and an alert without this limit would hardly wait at all.
+"""
 
 _SHOWN_BY: Mapping[Kind, AgentSource[Any]] = {Kind.CLIENT_SILENT: HEALTH, Kind.AGENT_NOT_READY: SELF}
 """The source whose poll shows each fault of a client."""
