@@ -47,6 +47,9 @@ PATHS = (
 
 COMMANDS = ("check ready", "check quorum", "check jobs", "init monitoring")
 
+DELAY_SECONDS = 0.01
+"""The round trip to a distant server. ``check jobs`` is also timed with it, because it sends a request for each job."""
+
 REQUESTS = 15
 RUNS = 3
 
@@ -66,15 +69,18 @@ def measure(server: str, client: str, layout: Layout, others: Sequence[Path]) ->
             api = RoomAPI(layout, time.time())
             setups[build] = stack.enter_context(running_setup(server, client, layout.clients, api, build))
         for path in PATHS:
-            by_name[path] = _take_turns(partial(_time_request, path, setups), builds, REQUESTS)
+            by_name[f"`{path}`"] = _take_turns(partial(_time_request, path, setups), builds, REQUESTS)
         for setup in setups.values():
             setup.exporter.process.terminate()  # Its polls would slow the commands down.
             setup.exporter.process.wait()
         for command in COMMANDS:
-            by_name[command] = _take_turns(partial(_time_command, command, setups[None]), builds, RUNS)
+            by_name[f"`{command}`"] = _take_turns(partial(_time_command, command, setups[None]), builds, RUNS)
+        setups[None].region.delay_seconds = DELAY_SECONDS
+        distant = f"`check jobs`, {1000 * DELAY_SECONDS:g} ms away"
+        by_name[distant] = _take_turns(partial(_time_command, "check jobs", setups[None]), builds, RUNS)
 
     def rows_of(build: Build) -> Rows:
-        return {f"{layout}: `{name}`": figures[build] for name, figures in by_name.items()}
+        return {f"{layout}: {name}": figures[build] for name, figures in by_name.items()}
 
     return side_by_side(rows_of(None), {build: rows_of(build) for build in others}, ["ms"])
 

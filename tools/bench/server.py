@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ssl
 import threading
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -16,10 +17,11 @@ GZIP_LEVEL = 6
 
 
 class Server(ThreadingHTTPServer, ABC):
-    """A server on a free port of loopback."""
+    """A server on a free port of loopback. It delays each response by ``delay_seconds``, as a distance would."""
 
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
+        self.delay_seconds = 0.0
         self._scheme = "http"
 
     def use_tls(self, context: ssl.SSLContext) -> None:
@@ -61,5 +63,7 @@ class _Handler(BaseHTTPRequestHandler):
     disable_nagle_algorithm = True
 
     def do_GET(self) -> None:
+        if self.server.delay_seconds:
+            time.sleep(self.server.delay_seconds)
         accepts_gzip = "gzip" in self.headers.get("Accept-Encoding", "")
         self.wfile.write(self.server.respond(self.path, accepts_gzip=accepts_gzip))
