@@ -7,7 +7,7 @@ from pathlib import Path
 from urllib.parse import parse_qs, unquote, urlsplit
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.drain.read.layout import CONNECTIONS, read_layout
+from nomad_exporter.cluster.drain.read.layout import read_layout
 from nomad_exporter.cluster.drain.report import DrainReport, report_drain
 from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.jobs.read.session import JobSession
@@ -133,8 +133,8 @@ class Cluster:
         session = Session(self.send, lambda: Instant(0.0, 0.0), 10.0)
         nodes = session.get(NODE_LIST)
         [drained] = [node for node in nodes.listed if node.id == node_id]
-        sessions = [JobSession(session, JobOptions(allows_stale=False, has_jobs_token=True))] * CONNECTIONS
-        return report_drain(RegionKey("default", "global"), read_layout(sessions, nodes, drained, version))
+        job_session = JobSession(session, JobOptions(allows_stale=False, has_jobs_token=True))
+        return report_drain(RegionKey("default", "global"), read_layout(job_session, nodes, drained, version))
 
 
 def _amounts(cpu, memory, disk):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from enum import StrEnum
-from functools import cache, partial
+from functools import partial
 from typing import NamedTuple
 
 from nomad_exporter.agents.poller import Wire
@@ -13,10 +13,10 @@ from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import list_known
 from nomad_exporter.cli.check.jobs.finder import RegionFinder
 from nomad_exporter.cli.check.jobs.proofs import Prover
-from nomad_exporter.cli.check.jobs.reads import job_options
+from nomad_exporter.cli.check.jobs.reads import OpenFurther, job_options
 from nomad_exporter.cli.check.jobs.regions import RegionAccess
 from nomad_exporter.cli.check.jobs.run import JUDGING_SHARE, explain_obstacle
-from nomad_exporter.cluster.drain.read.layout import CONNECTIONS, read_layout
+from nomad_exporter.cluster.drain.read.layout import read_layout
 from nomad_exporter.cluster.drain.report import (
     DrainReport,
     clients_relied_on,
@@ -56,7 +56,7 @@ class _Found(NamedTuple):
 
 
 class DrainCheck:
-    """The attempts of one check about the ``client``. ``open_wire`` returns a new transport to an agent."""
+    """The attempts of one check about the ``client``. ``connect`` returns the transport to an agent."""
 
     def __init__(
         self,
@@ -65,16 +65,17 @@ class DrainCheck:
         region: str,
         *,
         prover: Prover,
-        open_wire: Callable[[Agent], Wire],
+        connect: Callable[[Agent], Wire],
         clock: Clock,
+        open_further: OpenFurther | None = None,
     ) -> None:
         self._finder = finder
         self._client = client
         self._region = region
         self._prover = prover
-        # A transport keeps only one connection open, so each of the parallel sessions gets its own transport.
-        self._wire = cache(lambda agent, _number: open_wire(agent))
+        self._connect = connect
         self._clock = clock
+        self._open_further = open_further
 
     def attempt(self, seconds: float) -> DrainReport:
         """Return the report on a drain that would begin now, within about ``seconds``."""
@@ -83,11 +84,11 @@ class DrainCheck:
         if isinstance(found, Report):
             return DrainReport(found)
         access = found.access
-        options = job_options(access.agents[0])
+        options = job_options(access.agents[0], self._open_further)
         if is_too_old(options.version):
             return DrainReport(self._unread(access, explain_obstacle(Obstacle.VERSION)))
-        sessions = [JobSession(self._session(access, deadline, number), options) for number in range(CONNECTIONS)]
-        layout = read_layout(sessions, found.nodes, found.node, options.version)
+        session = JobSession(self._session(access, deadline), options)
+        layout = read_layout(session, found.nodes, found.node, options.version)
         if isinstance(layout, Failure):
             return DrainReport(self._failed(access, layout))
         report = report_drain(access.region, layout)
@@ -96,9 +97,8 @@ class DrainCheck:
         doubt = self._prover.doubt_clients(access, access.agents[0], partial(clients_relied_on, layout), deadline)
         return with_doubt(report, access.region, layout, doubt)
 
-    def _session(self, access: RegionAccess, deadline: Instant, number: int = 0) -> Session:
-        """Return a session on the connection with this ``number``."""
-        wire = self._wire(access.agents[0].agent, number)
+    def _session(self, access: RegionAccess, deadline: Instant) -> Session:
+        wire = self._connect(access.agents[0].agent)
         return Session(wire.get, self._clock, round(deadline.since(self._clock()), 2))
 
     def _find_client(self, regions: Sequence[RegionAccess], deadline: Instant) -> _Found | Report:

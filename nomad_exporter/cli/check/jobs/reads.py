@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
+from functools import partial
 
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
@@ -23,7 +25,12 @@ from nomad_exporter.cluster.nodes.read.history_source import read_nodes
 from nomad_exporter.cluster.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.parallel import ParallelRequests
+from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.session import Session
+
+OpenFurther = Callable[[Agent], AbstractContextManager[Send]]
+"""Returns a further connection to an agent, for parallel requests. The end of the block closes the connection."""
 
 MAX_AGENTS = 3
 """How many agents of a region are asked in turn."""
@@ -74,6 +81,7 @@ class JobReader:
     clock: Clock
     find_doubt: Callable[[Snapshot], Doubt | Failure] = lambda _: NO_DOUBT
     """Asks through an agent which clients of the selected jobs may have died unnoticed."""
+    open_further: OpenFurther | None = None
 
     def read(self, access: RegionAccess, previous: Jobs | None, deadline: Instant) -> JobsRead | Failure:
         """Read the jobs of a region before the ``deadline``. After a failure, ask the next agent.
@@ -105,7 +113,7 @@ class JobReader:
         if isinstance(doubt, Failure):
             return doubt
         options = replace(
-            job_options(agent),
+            job_options(agent, self.open_further),
             only_id=self.selection.job,
             only_namespace=self.selection.namespace,
             silent_nodes=doubt.silent_nodes or None,
@@ -165,15 +173,17 @@ class JobReader:
             options = replace(options, is_continuation=True)
 
 
-def job_options(agent: Snapshot) -> JobOptions:
+def job_options(agent: Snapshot, open_further: OpenFurther | None = None) -> JobOptions:
     """Return the options with which a check reads jobs through an agent."""
     answer = agent.server_answer
+    open_connection = partial(open_further, agent.agent) if open_further else None
     return JobOptions(
         has_jobs_token=is_server(agent) and agent.agent.credentials.jobs_token_file is not None,
         version=answer.version if answer else "",
         # One poll cannot show whether a server keeps up with its leader, and a client does not say which server it
         # asks. So the leader must answer.
         allows_stale=False,
+        parallel=ParallelRequests(open_connection),
     )
 
 

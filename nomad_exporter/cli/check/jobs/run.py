@@ -12,7 +12,7 @@ from nomad_exporter.base.clock import Clock, Instant, skewed
 from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.finder import RegionFinder
 from nomad_exporter.cli.check.jobs.proofs import Prover
-from nomad_exporter.cli.check.jobs.reads import OUT_OF_TIME, JobReader, JobsRead
+from nomad_exporter.cli.check.jobs.reads import OUT_OF_TIME, JobReader, JobsRead, OpenFurther
 from nomad_exporter.cli.check.jobs.regions import RegionAccess, is_server
 from nomad_exporter.cli.check.polls import GRACE_SECONDS
 from nomad_exporter.cli.check.selection import Selection
@@ -69,6 +69,7 @@ class JobsCheck:
         connect: Callable[[Agent], Wire],
         clock: Clock,
         warn: Warn,
+        open_further: OpenFurther | None = None,
     ) -> None:
         self._finder = RegionFinder(selection, poll_timeout, connect, clock, warn)
         self._checks = checks
@@ -77,6 +78,7 @@ class JobsCheck:
         self._connect = connect
         self._clock = clock
         self._warn = warn
+        self._open_further = open_further
         self._regions: list[RegionAccess] = []
         self._reads: dict[int, JobsRead | Failure] = {}
         """The outcome of the newest read of each selected region, by the region's position in ``_regions``."""
@@ -162,7 +164,7 @@ class JobsCheck:
         previous = before.jobs if isinstance(before, JobsRead) else None
         previous_checks = before.checks if isinstance(before, JobsRead) else None
         nomad_clock = skewed(self._clock, find_skew(access.agents, self._clock()))
-        reader = JobReader(self._jobs, self._connect, nomad_clock)
+        reader = JobReader(self._jobs, self._connect, nomad_clock, open_further=self._open_further)
         if doubts_clients:
             find_doubt = partial(self._prover.doubt_jobs, access, selection=self._jobs, deadline=deadline)
             reader = replace(reader, find_doubt=find_doubt)

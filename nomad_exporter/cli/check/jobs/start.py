@@ -5,11 +5,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager
 from functools import cache, partial
 
 from nomad_exporter.agents.judge.reasons import DEPLOYMENT_QUESTION
-from nomad_exporter.agents.poller import Wire
 from nomad_exporter.base import clock
 from nomad_exporter.cli.check.budget import polling_seconds
 from nomad_exporter.cli.check.jobs.checks import CheckReader
@@ -28,6 +28,7 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
+from nomad_exporter.nomad.reply import Send
 
 
 class Starter:
@@ -82,7 +83,15 @@ class Starter:
         from nomad_exporter.cluster.drain.output import format_drain_json, format_drain_lines
 
         finder = RegionFinder(self._selection, self._config.poll.timeout, self._connect, clock.now, self._warn)
-        check = DrainCheck(finder, client, region, prover=self._prover, open_wire=self._open, clock=clock.now)
+        check = DrainCheck(
+            finder,
+            client,
+            region,
+            prover=self._prover,
+            connect=self._connect,
+            clock=clock.now,
+            open_further=self._open_further,
+        )
         report = self._ask(check.attempt, self._attempt_seconds, self._wait_seconds)
         return self._output.show(report, format_drain_lines, format_drain_json)
 
@@ -96,7 +105,13 @@ class Starter:
             connect=self._connect,
             clock=clock.now,
             warn=self._warn,
+            open_further=self._open_further,
         )
 
-    def _open(self, agent: Agent, *, can_keep: bool = True) -> Wire:
+    def _open(self, agent: Agent, *, can_keep: bool = True) -> Transport:
         return Transport(agent, self._credentials, self._network, can_keep=can_keep)
+
+    @contextmanager
+    def _open_further(self, agent: Agent) -> Iterator[Send]:
+        with closing(self._open(agent)) as transport:
+            yield transport.get

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
@@ -31,9 +30,6 @@ from nomad_exporter.nomad.versions import major_and_minor
 
 K = TypeVar("K")
 T = TypeVar("T")
-
-CONNECTIONS = 8
-"""How many clients or jobs are read at the same time. With a distant server, one by one would take too long."""
 
 BUSY_JOBS_LIMIT = 1000
 """How many jobs may be busy. Each is read, and compared with every client."""
@@ -105,12 +101,8 @@ class Layout:
         return allocation.client_status == "running" and not any(role in LASTING_ROLES for role in idle_roles)
 
 
-def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, version: str) -> Layout | Failure:
-    """Read the layout around one of the ``nodes``. Each of the ``sessions`` must have a connection of its own.
-
-    ``version`` is that of the server, or empty if it is not known.
-    """
-    session = sessions[0]
+def read_layout(session: JobSession, nodes: Nodes, drained: Node, version: str) -> Layout | Failure:
+    """Read the layout around one of the ``nodes``. ``version`` is that of the server, or empty if it is not known."""
     denial = _check_access(session)
     if denial:
         return denial
@@ -126,8 +118,8 @@ def read_layout(sessions: Sequence[JobSession], nodes: Nodes, drained: Node, ver
         crashed = session.get(crashed_jobs_request(drained.id))
         if isinstance(crashed, Failure):
             return crashed
-        return _with_details(sessions, replace(layout, crashed_on_drained=crashed), frozenset(nodes.eligible))
-    return _with_details(sessions, layout, frozenset(nodes.eligible) - {drained.id}) if layout.leaving else layout
+        return _with_details(session, replace(layout, crashed_on_drained=crashed), frozenset(nodes.eligible))
+    return _with_details(session, layout, frozenset(nodes.eligible) - {drained.id}) if layout.leaving else layout
 
 
 def read_whole_layout(
@@ -152,7 +144,7 @@ def read_whole_layout(
         if isinstance(versions, Failure):
             return versions
         known[job] = versions
-    clients = _read_clients([session], nodes.eligible)
+    clients = _read_clients(session, nodes.eligible)
     if isinstance(clients, Failure):
         return clients
     # They come last, so that they show a deployment that has begun during the read.
@@ -191,22 +183,22 @@ def _without_details(
     )
 
 
-def _with_details(sessions: Sequence[JobSession], layout: Layout, node_ids: frozenset[str]) -> Layout | Failure:
+def _with_details(session: JobSession, layout: Layout, node_ids: frozenset[str]) -> Layout | Failure:
     """Add to a layout what matters only if an allocation needs a place."""
     busy = list(layout.activity.busy_jobs(layout.allocations))
     if len({each.job for each in busy}) > BUSY_JOBS_LIMIT:
         return _TOO_BUSY
-    jobs = _read_for_each_job(sessions, [*layout.on_drained, *busy, *layout.activity.periodic], versions_request)
+    jobs = _read_for_each_job(session, [*layout.on_drained, *busy, *layout.activity.periodic], versions_request)
     if isinstance(jobs, Failure):
         return jobs
     with_several_tasks = [each for each in layout.leaving if len(each.resources.tasks) > 1]
-    tasks = _read_for_each_job(sessions, with_several_tasks, idle_tasks_request)
+    tasks = _read_for_each_job(session, with_several_tasks, idle_tasks_request)
     if isinstance(tasks, Failure):
         return tasks
-    with_quota = sessions[0].get(NAMESPACES_WITH_QUOTA)
+    with_quota = session.get(NAMESPACES_WITH_QUOTA)
     if isinstance(with_quota, Failure):
         return with_quota
-    clients = _read_clients(sessions, node_ids)
+    clients = _read_clients(session, node_ids)
     if isinstance(clients, Failure):
         return clients
     itself = clients.pop(layout.drained.id, None)
@@ -221,41 +213,24 @@ def _with_details(sessions: Sequence[JobSession], layout: Layout, node_ids: froz
     )
 
 
-def _read_clients(sessions: Sequence[JobSession], node_ids: Iterable[str]) -> dict[str, Client] | Failure:
-    return _read_each(
-        sessions, sorted(node_ids), lambda session, each: session.get_with_agent_token(client_request(each))
-    )
+def _read_clients(session: JobSession, node_ids: Iterable[str]) -> dict[str, Client] | Failure:
+    return _read_each(session, sorted(node_ids), lambda branch, each: branch.get_with_agent_token(client_request(each)))
 
 
 def _read_for_each_job(
-    sessions: Sequence[JobSession], parts: Iterable[OfJob], request: Callable[[str, str], JobRequest[T]]
+    session: JobSession, parts: Iterable[OfJob], request: Callable[[str, str], JobRequest[T]]
 ) -> dict[JobKey, T] | Failure:
     requests = {each.job: request(each.namespace, each.job_id) for each in parts}
-    return _read_each(sessions, list(requests), lambda session, job: session.get(requests[job]))
+    return _read_each(session, requests, lambda branch, job: branch.get(requests[job]))
 
 
 def _read_each(
-    sessions: Sequence[JobSession], keys: Sequence[K], read: Callable[[JobSession, K], T | Failure]
+    session: JobSession, keys: Iterable[K], get: Callable[[JobSession, K], T | Failure]
 ) -> dict[K, T] | Failure:
-    """Share the ``keys`` among the sessions, and return the answer for each key, or else a failure."""
-
-    def read_in_turn(session: JobSession, share: Sequence[K]) -> dict[K, T] | Failure:
-        answers = {}
-        for key in share:
-            answer = read(session, key)
-            if isinstance(answer, Failure):
-                return answer
-            answers[key] = answer
-        return answers
-
-    if len(sessions) == 1:
-        return read_in_turn(sessions[0], keys)  # In the exporter, only the thread of a worker may send requests.
-    shares = [keys[position :: len(sessions)] for position in range(len(sessions))]
-    with ThreadPoolExecutor(len(sessions)) as threads:
-        outcomes = list(threads.map(read_in_turn, sessions, shares))
-    all_answers = {}
-    for outcome in outcomes:
-        if isinstance(outcome, Failure):
-            return outcome
-        all_answers.update(outcome)
-    return all_answers
+    """Return the answer for each key, or else the first failure."""
+    answers = {}
+    for key, answer in session.get_each(keys, get):
+        if isinstance(answer, Failure):
+            return answer
+        answers[key] = answer
+    return answers

@@ -132,10 +132,7 @@ def read_details(
     }
     one_of_each_version = {(each.job, each.version): each for each in running.values()}
     unread.update((each.id, each) for version, each in one_of_each_version.items() if version not in samples)
-    for allocation in unread.values():
-        if not session.can_get_single:
-            break
-        details = session.get_single(_request(allocation))
+    for allocation, details in session.get_singles(unread.values(), _request):
         if isinstance(details, Failure):
             session.report(details)
         elif details:

@@ -157,13 +157,9 @@ def _request(session: JobSession, kind: FactKind[T], jobs: Sequence[ListedJob], 
     denied = set(known.denied)
     requested = set(known.requested)
     has_changed = known.has_changed
-    for job in jobs:
-        if not session.can_get_single:
-            break
-        if job.key.namespace in denied:
-            continue
+    not_denied = (job for job in jobs if job.key.namespace not in denied)
+    for job, outcome in session.get_singles(not_denied, kind.request):
         requested.add(job.key)
-        outcome = session.get_single(kind.request(job))
         if is_denied(outcome):
             denied.add(job.key.namespace)
             continue

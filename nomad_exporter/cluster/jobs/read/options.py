@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.nomad.parallel import ONE_BY_ONE, ParallelRequests
 
 EligibleNodes = Mapping[str, int]
 """The IDs of the nodes on which Nomad places allocations, each with the Raft index of the node's last change."""
@@ -58,6 +59,8 @@ class JobOptions:
     """Whether the jobs token may be sent to the server."""
     version: str = ""
     """The server's version of Nomad. Empty if it is not known."""
+    parallel: ParallelRequests = ONE_BY_ONE
+    """Sends the requests about single jobs, allocations and clients."""
 
     def selects(self, key: JobKey) -> bool:
         """Return whether the job is to be read."""

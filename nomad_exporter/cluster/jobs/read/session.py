@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import KW_ONLY, dataclass, replace
 from functools import partial
+from itertools import takewhile
 from typing import TypeVar
 
 from nomad_exporter.cluster.jobs.read.options import JobOptions
@@ -14,6 +15,7 @@ from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import NoLeader, NomadRequest, Session
 from nomad_exporter.nomad.sizes import MIB
 
+K = TypeVar("K")
 T = TypeVar("T")
 
 BODY_LIMIT = 32 * MIB
@@ -52,6 +54,7 @@ class JobSession:
 
     def __init__(self, session: Session, options: JobOptions) -> None:
         self._session = session
+        self._options = options
         self._single_requests = 0
         self._is_interrupted = False
         self._stale = "&stale" if options.allows_stale else ""
@@ -83,6 +86,11 @@ class JobSession:
         """Send a request that is not about jobs, and so must not have the jobs token."""
         return self._session.get(request)
 
+    def get_each(self, keys: Iterable[K], get: Callable[[JobSession, K], T]) -> Iterator[tuple[K, T]]:
+        """Yield each key with the outcome of ``get``. If the options allow it, several requests run at a time."""
+        options = self._options
+        return options.parallel.get_each(self._session, keys, lambda each, key: get(JobSession(each, options), key))
+
     @property
     def can_get_single(self) -> bool:
         """Whether this read may send another request about a single job or namespace."""
@@ -95,13 +103,23 @@ class JobSession:
 
     def get_single(self, request: JobRequest[T]) -> T | Failure:
         """Send a request about a single job or namespace. Report any failure except a denial."""
-        self._single_requests += 1
         outcome = self.get(request)
+        self._record_single(outcome)
+        return outcome
+
+    def get_singles(self, keys: Iterable[K], request: Callable[[K], JobRequest[T]]) -> Iterator[tuple[K, T | Failure]]:
+        """Yield each key with the outcome that ``get_single`` has for it, for as long as the read may go on."""
+        allowed = takewhile(lambda _: self.can_get_single, keys)
+        for key, outcome in self.get_each(allowed, lambda session, key: session.get(request(key))):
+            self._record_single(outcome)
+            yield key, outcome
+
+    def _record_single(self, outcome: object) -> None:
+        self._single_requests += 1
         if isinstance(outcome, Failure) and not is_denied(outcome):
             self.report(outcome)
             if outcome.is_leaderless or outcome.reason not in _AFFECTS_ONE_REQUEST:
                 self._is_interrupted = True
-        return outcome
 
     def report(self, failure: Failure) -> None:
         """Record a failure that leaves a gap in the answer, but does not end the read."""

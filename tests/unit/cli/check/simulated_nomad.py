@@ -115,3 +115,6 @@ class _Wire:
             return self._nomad.jobs.send(path, seconds, body_limit, **options)
         response = respond(self._nomad.api, self._name, f"GET {path}")
         return Reply(response.status, response.body, date)
+
+    def close(self) -> None:
+        """Do nothing, because there is no socket."""

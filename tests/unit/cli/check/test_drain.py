@@ -39,9 +39,7 @@ def ask(nomad, client="c1", region=""):
     selection = Selection([listed(S1, credentials=JOBS_TOKEN)], (), frozenset())
     finder = RegionFinder(selection, 4.0, nomad.connect, clock, nomad.warnings.append)
     return (
-        DrainCheck(finder, client, region, prover=nomad.prover, open_wire=nomad.connect, clock=clock)
-        .attempt(30.0)
-        .answer
+        DrainCheck(finder, client, region, prover=nomad.prover, connect=nomad.connect, clock=clock).attempt(30.0).answer
     )
 
 

@@ -104,7 +104,7 @@ class NewLeader(Nomad):
     def drain(self, client="n1"):
         self.rest = self.cluster.send
         finder = RegionFinder(Selection([listed(S1)], (), frozenset()), 4.0, self.connect, self.clock, print)
-        check = DrainCheck(finder, client, "", prover=self.prover, open_wire=self.connect, clock=self.clock)
+        check = DrainCheck(finder, client, "", prover=self.prover, connect=self.connect, clock=self.clock)
         return check.attempt(30.0)
 
 
