@@ -139,7 +139,7 @@ def _read_checks(
     options = CheckOptions(
         jobs=options_of(server),
         wants_nomad=config.checks.nomad,
-        may_have_acls=may_have_acls(server),
+        may_have_acls=may_have_acls(server.agent, server.server_answer),
         consul=consul,
         is_critical=partial(is_selected, patterns=config.jobs.critical),
         refresh_seconds=config.checks.interval * REFRESH_INTERVALS,

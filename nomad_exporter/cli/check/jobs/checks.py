@@ -4,27 +4,39 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.base.clock import Clock, Instant
+from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again
 from nomad_exporter.cli.check.jobs.reads import MIN_READ_SECONDS, READ_SECONDS, JobsRead
 from nomad_exporter.cluster.jobs.checks.options import CheckOptions, may_have_acls
 from nomad_exporter.cluster.jobs.checks.source import Checks, read_checks, without_results
 from nomad_exporter.cluster.jobs.checks.summary import SummedChecks, sum_checks
-from nomad_exporter.cluster.jobs.read.check_results import JobChecks, RegionChecks
+from nomad_exporter.cluster.jobs.read.check_results import JobChecks, Omission, RegionChecks
 from nomad_exporter.config.checks import ChecksConfig
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.session import Session
+from nomad_exporter.nomad.sources import SELF
 
 PAUSE_SECONDS = 2.0
 """The pause between two reads while a service check that has failed once has not run again."""
+
+_SELF_SHARE = 0.2
+"""The share of the remaining time that a second poll of ``self`` may take."""
 
 _OUT_OF_TIME = Failure(
     FailureReason.TIMEOUT,
     "too little time to read all checks, or to see a failed check run again",
     remedy="Raise --timeout, or check fewer jobs with --namespace or --job.",
 )
+
+
+class _Read(NamedTuple):
+    checks: Checks
+    summed: SummedChecks
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +55,7 @@ class CheckReader:
         """
         if read.jobs.obstacle:
             return read
-        outcome = self._read_all(read, deadline, without_results(previous) if previous else None)
+        outcome = self._read_checks(read, deadline, without_results(previous) if previous else None)
         if isinstance(outcome, Failure):
             unknown = RegionChecks(is_current=False, failure=outcome.at(read.agent.agent.name))
             return replace(read, jobs=replace(read.jobs, checks=unknown))
@@ -51,17 +63,27 @@ class CheckReader:
         jobs = replace(read.jobs, checks=_blame_time(summed.region))
         return replace(read, jobs=jobs, oldest_check=summed.oldest, checks=checks)
 
-    def _read_all(
-        self, read: JobsRead, deadline: Instant, start: Checks | None
-    ) -> tuple[Checks, SummedChecks] | Failure:
-        """Repeat the read while further reads can tell more. A failure of a later read leaves the earlier results."""
-        send = self.connect(read.agent.agent).get
+    def _read_checks(self, read: JobsRead, deadline: Instant, start: Checks | None) -> _Read | Failure:
+        """Read the checks. Return a failure if Nomad's checks are left out only because ``self`` cannot be polled."""
+        agent = read.agent.agent
+        send = self.connect(agent).get
+        seconds = _SELF_SHARE * deadline.since(self.clock())
+        own = answer_or_ask_again(read.agent, SELF, Session(send, self.clock, round(seconds, 2)))
         options = CheckOptions(
             jobs=read.options,
             wants_nomad=self.config.nomad,
-            may_have_acls=may_have_acls(read.agent),
+            may_have_acls=may_have_acls(agent, None if isinstance(own, Failure) else own),
             consul=self.connect(self.config.consul).get if self.config.consul else None,
         )
+        outcome = self._read_all(send, options, deadline, start)
+        if isinstance(outcome, Failure):
+            return outcome
+        if isinstance(own, Failure) and Omission.ACLS in outcome.checks.omissions.values():
+            return replace(own, detail=f"{SELF.path}: {own.detail}")
+        return outcome
+
+    def _read_all(self, send: Send, options: CheckOptions, deadline: Instant, start: Checks | None) -> _Read | Failure:
+        """Repeat the read while further reads can tell more. A failure of a later read leaves the earlier results."""
         before = None
         newest = None
         while True:
@@ -70,7 +92,7 @@ class CheckReader:
             if isinstance(checks, Failure):
                 return newest or checks
             summed = sum_checks(checks)
-            newest = (checks, summed)
+            newest = _Read(checks, summed)
             has_got_further = _count_answers(checks) > (_count_answers(before) if before else 0)
             pause = 0.0 if has_got_further else PAUSE_SECONDS
             if not _needs_more_reads(summed.region) or deadline.since(self.clock()) < pause + MIN_READ_SECONDS:

@@ -6,12 +6,13 @@ A job file can name any region, and Nomad forwards the job there. So in a federa
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 
 from nomad_exporter.agents.judge.verdict import describe_failure
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import list_known, printable
 from nomad_exporter.base.upgrade import UpgradeStep
+from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again
 from nomad_exporter.cluster.jobs.judge.region import GapReason
 from nomad_exporter.cluster.jobs.report.deployment import DeploymentAnswer
 from nomad_exporter.cluster.jobs.report.entries import SelectionReason
@@ -38,10 +39,14 @@ def require_single_region(
     """Return the answer that asks for ``--region``, or None if the ``agent`` is known to be in no federation."""
     listed = REGIONS.poll(session)
     if isinstance(listed, Failure):
-        message = f"The cluster may have several regions, because /v1/regions has failed ({describe_failure(listed)})."
-        return DeploymentAnswer(Report(str(selection), CheckState.UNKNOWN, GapReason.UNREAD, message, _NAME_THE_REGION))
+        return _report_failure(selection, "/v1/regions", listed)
     # Nomad drops a region from its list when all its servers have failed, which can happen after the submission.
-    regions = {*listed.names, *_regions_in_gossip(agent)}
+    gossip = answer_or_ask_again(agent, MEMBERS, session)
+    if isinstance(gossip, Failure):
+        return _report_failure(selection, "/v1/agent/members", gossip)
+    regions = set(listed.names)
+    if gossip:
+        regions.update(member.region for member in gossip.members if member.region and member.status != "left")
     if len(regions) > 1:
         return ask_for_region(selection, f"The cluster has several regions: {list_known(sorted(regions))}.")
     variable = printable(environment.get("NOMAD_REGION", ""))
@@ -56,8 +61,6 @@ def ask_for_region(selection: JobSelection, message: str) -> DeploymentAnswer:
     return DeploymentAnswer(report, is_final=True)
 
 
-def _regions_in_gossip(agent: Snapshot) -> Collection[str]:
-    gossip = agent[MEMBERS].answer
-    if gossip is None:
-        return ()
-    return {member.region for member in gossip.members if member.region and member.status != "left"}
+def _report_failure(selection: JobSelection, path: str, failure: Failure) -> DeploymentAnswer:
+    message = f"The cluster may have several regions, because {path} has failed ({describe_failure(failure)})."
+    return DeploymentAnswer(Report(str(selection), CheckState.UNKNOWN, GapReason.UNREAD, message, _NAME_THE_REGION))

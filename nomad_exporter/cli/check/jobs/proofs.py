@@ -20,6 +20,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.client_health import ClientPoller, Findings
 from nomad_exporter.cli.check.jobs.election import Asker, BlindSpot, read_blind_spot, read_self
+from nomad_exporter.cli.check.jobs.lost_polls import is_not_allowed
 from nomad_exporter.cli.check.jobs.reads import job_options
 from nomad_exporter.cli.check.jobs.regions import RegionAccess
 from nomad_exporter.cluster.jobs.read.endpoints.client_reports import (
@@ -33,7 +34,7 @@ from nomad_exporter.cluster.jobs.report.doubt import Doubt, UnprovenClient
 from nomad_exporter.cluster.jobs.report.selection import JobSelection
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF
 
@@ -130,8 +131,7 @@ class Prover:
             return _Inquiry(asker, own, blind_spot.began, doubt)
         if is_token_at_fault(blind_spot):
             return Doubt(not_checked=_NOT_CHECKED.format("operator:read"))
-        # A proxy may pass on only some paths. Autopilot itself never responds in these ways.
-        if blind_spot.status in (404, 405) or blind_spot.reason is FailureReason.REDIRECT:
+        if is_not_allowed(blind_spot):
             return Doubt(not_checked=_NOT_CHECKED.format("/v1/operator/autopilot/health"))
         return _Inquiry(asker, own, None, replace(doubt, why_no_end=describe_failure(blind_spot)))
 

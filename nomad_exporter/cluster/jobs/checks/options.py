@@ -6,12 +6,12 @@ import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
-from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cluster.jobs.read.check_results import Omission, Provider
 from nomad_exporter.cluster.jobs.read.model import JobKey
 from nomad_exporter.cluster.jobs.read.options import JobOptions
+from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.reply import Send
-from nomad_exporter.nomad.sources import SELF
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,11 +52,10 @@ class CheckOptions:
         return omissions
 
 
-def may_have_acls(agent: Snapshot) -> bool:
-    """Return whether the cluster of an agent has ACLs, or whether the agent cannot rule that out."""
-    answer = agent[SELF].answer
+def may_have_acls(agent: Agent, answer: AgentSelf | None) -> bool:
+    """Return whether the cluster of an agent has ACLs, or whether its ``answer`` to ``self`` cannot rule that out."""
     if answer is None or answer.acl_enabled is not False:
         return True
     # A client without an acl block may have servers with ACLs. A token suggests that, unless the task API requires it.
-    is_client = agent.server_answer is None
-    return is_client and agent.agent.credentials.has_token and agent.agent.address.scheme != "unix"
+    is_client = agent.is_client or Role.SERVER not in answer.roles
+    return is_client and agent.credentials.has_token and agent.address.scheme != "unix"

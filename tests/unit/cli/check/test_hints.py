@@ -3,6 +3,7 @@
 import pytest
 
 from nomad_exporter.nomad.reply import Reply
+from tests.support.answers import REFUSED
 from tests.support.job_server import DENIED, json_reply
 from tests.unit.cli.check.pipeline import Pipeline
 from tests.unit.cli.check.simulated_nomad import S1
@@ -79,6 +80,16 @@ def test_failed_region_in_gossip_requires_the_option():
     pipeline.nomad.faults[S1] = {"/v1/agent/members": json_reply({"Members": members})}
 
     assert pipeline.ask() == DOUBT
+
+
+@pytest.mark.parametrize(
+    ("members", "expected"), [(REFUSED, ("UNKNOWN", "unread", False)), (DENIED, YES), (Reply(404, b"<html>"), YES)]
+)
+def test_lost_poll_of_gossip_gives_no_yes(members, expected):
+    pipeline = Pipeline()
+    pipeline.nomad.faults[S1] = {"/v1/agent/members": members}
+
+    assert pipeline.ask() == expected
 
 
 @pytest.mark.parametrize("regions", [DENIED, Reply(500, b"No cluster leader"), json_reply([]), Reply(200, b"<html>")])

@@ -12,8 +12,13 @@ from nomad_exporter.cluster.jobs.read.model import Jobs
 from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.config.checks import ChecksConfig
 from nomad_exporter.nomad.agent import Address, Agent
-from tests.support.answers import REFUSED
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.nomad.statuses import classify_status
+from tests.support.answers import REFUSED, self_body
 from tests.support.check_server import CheckServer, check
+from tests.support.fleets import after_poll
+from tests.support.job_server import DENIED
 
 SERVER = Agent("s1", Address("http", "s1", 4646))
 CONSUL = Agent("Consul", Address("http", "consul", 8500))
@@ -24,7 +29,7 @@ def server():
     return CheckServer()
 
 
-def attempt(server, previous=None, consul=CONSUL):
+def attempt(server, previous=None, consul=CONSUL, nomad=True, agent=None):
     """Return the read of an attempt with 30 seconds, which follows the ``previous`` read."""
 
     def sleep(seconds):
@@ -34,8 +39,8 @@ def attempt(server, previous=None, consul=CONSUL):
         return SimpleNamespace(get=server.ask_consul if agent is CONSUL else server.send)
 
     server.requests = []
-    reader = CheckReader(ChecksConfig(nomad=True, consul=consul), connect, lambda: server.now, sleep)
-    read = JobsRead(Jobs(), Snapshot(SERVER), JobOptions(has_jobs_token=True), server.now)
+    reader = CheckReader(ChecksConfig(nomad=nomad, consul=consul), connect, lambda: server.now, sleep)
+    read = JobsRead(Jobs(), agent or Snapshot(SERVER), JobOptions(has_jobs_token=True), server.now)
     return reader.add_to(read, server.now + 30.0, previous.checks if previous else None)
 
 
@@ -93,3 +98,35 @@ def test_next_attempt_notices_checks_that_are_not_monitored(server):
     first = attempt(server, consul=None)
     server.run(provider="consul")
     assert list(attempt(server, first, consul=None).jobs.checks.omissions) == ["consul"]
+
+
+def checks_after_lost_poll(server, second_poll, first_poll=REFUSED):
+    """Return the checks with the default settings, if the first poll of ``self`` has failed."""
+    server.faults[SELF.path] = second_poll
+    return attempt(server, consul=None, nomad=None, agent=after_poll(Snapshot(SERVER), SELF, first_poll)).jobs.checks
+
+
+@pytest.mark.parametrize("first_poll", [REFUSED, classify_status(Reply(403, b"<html>Forbidden by a proxy</html>"))])
+def test_lost_poll_of_self_hides_no_failing_check(server, first_poll):
+    server.run()[0].fail()
+    without_acls = Reply(200, self_body(config={"ACL": {"Enabled": False}}))
+    assert counts(checks_after_lost_poll(server, without_acls, first_poll)) == (1, 1, 0)
+
+
+def test_checks_are_unknown_while_self_cannot_tell_whether_they_are_to_be_read(server):
+    server.run()
+    checks = checks_after_lost_poll(server, REFUSED)
+    assert not checks.is_current
+    assert "/v1/agent/self: connection refused" in str(checks.failure)
+
+
+@pytest.mark.parametrize("second_poll", [DENIED, Reply(404, b"<html>")])
+def test_checks_are_not_monitored_if_self_is_not_allowed(server, second_poll):
+    server.run()
+    checks = checks_after_lost_poll(server, second_poll)
+    assert (checks.is_current, list(checks.omissions)) == (True, ["nomad"])
+
+
+def test_region_without_nomads_checks_needs_no_answer_to_self(server):
+    server.run(provider="consul")
+    assert checks_after_lost_poll(server, REFUSED).is_current

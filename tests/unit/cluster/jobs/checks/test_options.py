@@ -2,13 +2,10 @@
 
 import pytest
 
-from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cluster.jobs.checks.options import may_have_acls
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.sources import SELF
 from tests.support.answers import self_answer
-from tests.support.fleets import after_poll
 
 
 @pytest.mark.parametrize(
@@ -22,5 +19,4 @@ from tests.support.fleets import after_poll
 )
 def test_client_without_acls_may_have_servers_with_acls(role, token, scheme, expected):
     agent = Agent("a1", Address(scheme, "a1", 4646), Credentials(token))
-    snapshot = after_poll(Snapshot(agent), SELF, self_answer(role, acl_enabled=False))
-    assert may_have_acls(snapshot) is expected
+    assert may_have_acls(agent, self_answer(role, acl_enabled=False)) is expected
