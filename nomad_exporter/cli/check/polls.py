@@ -146,7 +146,8 @@ class _AgentPolls:
     def _applicable_sources(self) -> tuple[AgentSource[Any], ...]:
         """Return the sources that apply to the agent, as far as the readings of this round show its role and health."""
         if self._agent.is_client:
-            return self.initial_sources  # A known client never counts as a server, whatever it answers.
+            # Only servers have further sources, and no answer makes a known client count as a server.
+            return self.initial_sources
         snapshot = Snapshot(self._agent)
         for source in self._sources:
             if source in self._readings:
