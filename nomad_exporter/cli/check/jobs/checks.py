@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again
+from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again, is_denied_by_nomad, is_not_allowed
 from nomad_exporter.cli.check.jobs.reads import MIN_READ_SECONDS, READ_SECONDS, JobsRead
 from nomad_exporter.cluster.jobs.checks.options import CheckOptions, may_have_acls
 from nomad_exporter.cluster.jobs.checks.source import Checks, read_checks, without_results
@@ -78,7 +78,8 @@ class CheckReader:
         outcome = self._read_all(send, options, deadline, start)
         if isinstance(outcome, Failure):
             return outcome
-        if isinstance(own, Failure) and Omission.ACLS in outcome.checks.omissions.values():
+        are_checks_left_out = Omission.ACLS in outcome.checks.omissions.values()
+        if are_checks_left_out and isinstance(own, Failure) and not _suggests_acls(agent, own):
             return replace(own, detail=f"{SELF.path}: {own.detail}")
         return outcome
 
@@ -99,6 +100,11 @@ class CheckReader:
                 return newest
             self.sleep(pause)
             before = checks
+
+
+def _suggests_acls(agent: Agent, failure: Failure) -> bool:
+    """Return whether a cluster seems to have ACLs, although the poll of ``self`` has ended with this ``failure``."""
+    return is_denied_by_nomad(failure) or (agent.credentials.has_token and is_not_allowed(failure))
 
 
 def _count_answers(checks: Checks) -> int:

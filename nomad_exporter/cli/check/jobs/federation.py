@@ -12,7 +12,7 @@ from nomad_exporter.agents.judge.verdict import describe_failure
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import list_known, printable
 from nomad_exporter.base.upgrade import UpgradeStep
-from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again
+from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again, is_not_allowed
 from nomad_exporter.cluster.jobs.judge.region import GapReason
 from nomad_exporter.cluster.jobs.report.deployment import DeploymentAnswer
 from nomad_exporter.cluster.jobs.report.entries import SelectionReason
@@ -42,10 +42,10 @@ def require_single_region(
         return _report_failure(selection, "/v1/regions", listed)
     # Nomad drops a region from its list when all its servers have failed, which can happen after the submission.
     gossip = answer_or_ask_again(agent, MEMBERS, session)
-    if isinstance(gossip, Failure):
+    if isinstance(gossip, Failure) and not is_not_allowed(gossip):
         return _report_failure(selection, "/v1/agent/members", gossip)
     regions = set(listed.names)
-    if gossip:
+    if gossip and not isinstance(gossip, Failure):
         regions.update(member.region for member in gossip.members if member.region and member.status != "left")
     if len(regions) > 1:
         return ask_for_region(selection, f"The cluster has several regions: {list_known(sorted(regions))}.")

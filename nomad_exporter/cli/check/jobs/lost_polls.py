@@ -3,27 +3,25 @@
 from __future__ import annotations
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cluster.jobs.read.session import is_token_at_fault
+from nomad_exporter.cluster.jobs.read.session import is_denied, is_token_at_fault
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources.source import A, AgentSource
 
 
 def answer_or_ask_again(agent: Snapshot, source: AgentSource[A], session: Session) -> A | Failure | None:
-    """Return the answer of a source. If its poll was lost, poll it again, and return that answer or failure.
-
-    Return None if the source was not polled, or if the token or a proxy does not allow it.
-    """
+    """Return the answer of a source, or None if it was not polled. Repeat a failed poll, unless Nomad has denied it."""
     state = agent[source]
     if state.failure is None:
         return state.answer
-    # A proxy's 403 may only mean that the first polls had opened too many connections.
-    if is_token_at_fault(state.failure) and not state.failure.has_foreign_body:
-        return None
-    outcome = source.poll(session)
-    if isinstance(outcome, Failure) and is_not_allowed(outcome):
-        return None
-    return outcome
+    if is_denied_by_nomad(state.failure):
+        return state.failure
+    return source.poll(session)
+
+
+def is_denied_by_nomad(failure: Failure) -> bool:
+    """Return whether Nomad itself has denied a request. A proxy's 403 may only mean too many connections."""
+    return is_denied(failure) and not failure.has_foreign_body
 
 
 def is_not_allowed(failure: Failure) -> bool:

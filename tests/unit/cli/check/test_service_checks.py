@@ -11,7 +11,7 @@ from nomad_exporter.cluster.jobs.checks.nomad import MAX_REQUESTS
 from nomad_exporter.cluster.jobs.read.model import Jobs
 from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.config.checks import ChecksConfig
-from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.nomad.statuses import classify_status
@@ -21,7 +21,10 @@ from tests.support.fleets import after_poll
 from tests.support.job_server import DENIED
 
 SERVER = Agent("s1", Address("http", "s1", 4646))
+WITH_TOKEN = Agent("s1", SERVER.address, Credentials(Secret("token")))
 CONSUL = Agent("Consul", Address("http", "consul", 8500))
+
+HIDDEN = Reply(404, b"<html>A proxy does not pass this path on.</html>")
 
 
 @pytest.fixture
@@ -100,10 +103,10 @@ def test_next_attempt_notices_checks_that_are_not_monitored(server):
     assert list(attempt(server, first, consul=None).jobs.checks.omissions) == ["consul"]
 
 
-def checks_after_lost_poll(server, second_poll, first_poll=REFUSED):
+def checks_after_lost_poll(server, second_poll, first_poll=REFUSED, agent=SERVER):
     """Return the checks with the default settings, if the first poll of ``self`` has failed."""
     server.faults[SELF.path] = second_poll
-    return attempt(server, consul=None, nomad=None, agent=after_poll(Snapshot(SERVER), SELF, first_poll)).jobs.checks
+    return attempt(server, consul=None, nomad=None, agent=after_poll(Snapshot(agent), SELF, first_poll)).jobs.checks
 
 
 @pytest.mark.parametrize("first_poll", [REFUSED, classify_status(Reply(403, b"<html>Forbidden by a proxy</html>"))])
@@ -113,17 +116,18 @@ def test_lost_poll_of_self_hides_no_failing_check(server, first_poll):
     assert counts(checks_after_lost_poll(server, without_acls, first_poll)) == (1, 1, 0)
 
 
-def test_checks_are_unknown_while_self_cannot_tell_whether_they_are_to_be_read(server):
+@pytest.mark.parametrize(("second_poll", "agent"), [(REFUSED, SERVER), (REFUSED, WITH_TOKEN), (HIDDEN, SERVER)])
+def test_checks_are_unknown_while_nothing_shows_acls(server, second_poll, agent):
     server.run()
-    checks = checks_after_lost_poll(server, REFUSED)
+    checks = checks_after_lost_poll(server, second_poll, agent=agent)
     assert not checks.is_current
-    assert "/v1/agent/self: connection refused" in str(checks.failure)
+    assert "/v1/agent/self: " in str(checks.failure)
 
 
-@pytest.mark.parametrize("second_poll", [DENIED, Reply(404, b"<html>")])
-def test_checks_are_not_monitored_if_self_is_not_allowed(server, second_poll):
+@pytest.mark.parametrize(("second_poll", "agent"), [(DENIED, SERVER), (HIDDEN, WITH_TOKEN)])
+def test_checks_are_not_monitored_if_a_denial_or_a_token_shows_acls(server, second_poll, agent):
     server.run()
-    checks = checks_after_lost_poll(server, second_poll)
+    checks = checks_after_lost_poll(server, second_poll, agent=agent)
     assert (checks.is_current, list(checks.omissions)) == (True, ["nomad"])
 
 
