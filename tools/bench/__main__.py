@@ -338,7 +338,7 @@ def main() -> None:
     parser.add_argument("--repeats", type=int, default=3)
     parser.add_argument("--clients", type=int, nargs="+", default=[300, 1000, 10_000], help="sizes of listed fleets")
     parser.add_argument(
-        "--discovered", type=int, nargs="+", default=[40, 300, 1000, 20_000], help="sizes of discovered fleets"
+        "--discovered", type=int, nargs="+", default=[40, 300, 1000, 3000], help="sizes of discovered fleets"
     )
     parser.add_argument("--jobs", type=int, nargs="+", default=[1000, 10000], help="numbers of jobs")
     parser.add_argument(
