@@ -1,6 +1,7 @@
 """How long the probes, the pages, ``/sd`` and the commands take, in a discovered cluster with mutual TLS.
 
-The builds take turns at each request and at each command.
+The builds take turns at each request and at each command. Their exporters share one core, so the polls of a costly
+build slow the responses of the other build down.
 
 - ``ms``: the median time until the whole response has arrived, or until the command has ended
 - ``CPU ms``: the median CPU time of a command
