@@ -159,6 +159,11 @@ class Failure:
         return self.reason is FailureReason.REFUSED or has_no_connection
 
     @property
+    def is_denied_by_nomad(self) -> bool:
+        """Whether Nomad itself has denied the request. A proxy can also respond with 403, as at its own limits."""
+        return self.reason is FailureReason.UNAUTHORIZED and not self.has_foreign_body
+
+    @property
     def proves_life(self) -> bool:
         """Whether Nomad responded, at least in part."""
         return self.has_partial_response or (self.reason in RESPONSIVE and not self.has_foreign_body)

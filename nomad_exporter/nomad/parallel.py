@@ -13,7 +13,7 @@ from contextlib import AbstractContextManager, ExitStack
 from itertools import cycle, islice
 from typing import TypeVar
 
-from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.session import Session
 
@@ -82,7 +82,5 @@ ONE_BY_ONE = ParallelRequests(None)
 
 
 def _needs_repetition(outcome: object) -> bool:
-    """Return whether a request has failed. Nomad's denial is an answer, but HAProxy's 403 can mean a limit."""
-    if not isinstance(outcome, Failure):
-        return False
-    return outcome.reason is not FailureReason.UNAUTHORIZED or outcome.has_foreign_body
+    """Return whether a request has failed in a way that a limit on connections could explain."""
+    return isinstance(outcome, Failure) and not outcome.is_denied_by_nomad

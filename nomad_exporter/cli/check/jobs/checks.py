@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again, is_denied_by_nomad, is_not_allowed
+from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again, is_not_allowed
 from nomad_exporter.cli.check.jobs.reads import MIN_READ_SECONDS, READ_SECONDS, JobsRead
 from nomad_exporter.cluster.jobs.checks.options import CheckOptions, may_have_acls
 from nomad_exporter.cluster.jobs.checks.source import Checks, read_checks, without_results
@@ -104,7 +104,7 @@ class CheckReader:
 
 def _suggests_acls(agent: Agent, failure: Failure) -> bool:
     """Return whether a cluster seems to have ACLs, although the poll of ``self`` has ended with this ``failure``."""
-    return is_denied_by_nomad(failure) or (agent.credentials.has_token and is_not_allowed(failure))
+    return failure.is_denied_by_nomad or (agent.credentials.has_token and is_not_allowed(failure))
 
 
 def _count_answers(checks: Checks) -> int:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cluster.jobs.read.session import is_denied, is_token_at_fault
+from nomad_exporter.cluster.jobs.read.session import is_token_at_fault
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources.source import A, AgentSource
@@ -14,14 +14,9 @@ def answer_or_ask_again(agent: Snapshot, source: AgentSource[A], session: Sessio
     state = agent[source]
     if state.failure is None:
         return state.answer
-    if is_denied_by_nomad(state.failure):
+    if state.failure.is_denied_by_nomad:
         return state.failure
     return source.poll(session)
-
-
-def is_denied_by_nomad(failure: Failure) -> bool:
-    """Return whether Nomad itself has denied a request. A proxy's 403 may only mean too many connections."""
-    return is_denied(failure) and not failure.has_foreign_body
 
 
 def is_not_allowed(failure: Failure) -> bool:

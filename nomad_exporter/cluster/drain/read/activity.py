@@ -26,7 +26,7 @@ from nomad_exporter.cluster.drain.read.deployments import DEPLOYMENTS, Deploymen
 from nomad_exporter.cluster.jobs.read.endpoints.allocation_lists import read_filtered
 from nomad_exporter.cluster.jobs.read.endpoints.fields import Name, Nanoseconds, escape, to_seconds
 from nomad_exporter.cluster.jobs.read.model import JobKey
-from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_denied
+from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.dates import decode_date
 from nomad_exporter.nomad.failures import Failure
@@ -104,7 +104,7 @@ def read_activity(session: JobSession) -> Activity | Failure:
         return restarts
     periodic = session.get(_PERIODIC_JOBS)
     if isinstance(periodic, Failure):
-        if not is_denied(periodic) or periodic.has_foreign_body:
+        if not periodic.is_denied_by_nomad:
             return periodic
         periodic = []
     now = date or session.began.wall

@@ -22,7 +22,7 @@ from nomad_exporter.cluster.drain.read.specifications import JobDemand, versions
 from nomad_exporter.cluster.drain.read.tasks import IdleTasks, idle_tasks_request
 from nomad_exporter.cluster.jobs.read.endpoints.node import Client, client_request
 from nomad_exporter.cluster.jobs.read.model import JobKey
-from nomad_exporter.cluster.jobs.read.session import BODY_LIMIT, MAX_SINGLE_REQUESTS, JobRequest, JobSession, is_denied
+from nomad_exporter.cluster.jobs.read.session import BODY_LIMIT, MAX_SINGLE_REQUESTS, JobRequest, JobSession
 from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -160,7 +160,7 @@ def _check_access(session: JobSession) -> Failure | None:
     access = session.get(ACCESS_TO_ALL_NAMESPACES)
     if not isinstance(access, Failure):
         return None
-    return _NARROW_TOKEN if is_denied(access) and not access.has_foreign_body else access
+    return _NARROW_TOKEN if access.is_denied_by_nomad else access
 
 
 def _without_details(

@@ -56,7 +56,7 @@ from nomad_exporter.cluster.jobs.read.model import Capability, JobKey, Jobs, Obs
 from nomad_exporter.cluster.jobs.read.obstacles import OBSTACLES, POLICY_REMEDY
 from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.cluster.jobs.read.run_lists import RunLists, read_run_lists
-from nomad_exporter.cluster.jobs.read.session import JobSession, is_denied
+from nomad_exporter.cluster.jobs.read.session import JobSession
 from nomad_exporter.cluster.jobs.read.silent_nodes import (
     find_silent_jobs,
     jobs_by_node,
@@ -92,7 +92,7 @@ def read_jobs(session: Session, options: JobOptions, previous: Jobs | None) -> J
     silent_placements = read_silent_placements(job_session, silent_nodes)
     job_list = read_job_list(job_session, options.meta_keys, before.answers.job_list if before.answers else None)
     if isinstance(job_list, Failure):
-        if is_denied(job_list) and not job_list.has_foreign_body:
+        if job_list.is_denied_by_nomad:
             return _blocked_by(Obstacle.PERMISSION, options, before)
         return job_list
     answers = _read_rest(job_session, options, job_list, before.answers)
