@@ -24,17 +24,26 @@ CONNECTIONS = 8
 """How many requests are sent at a time. With a distant agent, one request after the other would take too long."""
 
 FIRST_REQUESTS = 3
-"""How many requests of a list use the session's own connection. Opening another takes up to three round trips."""
+"""How many requests are sent one by one before further connections are opened.
+
+Opening a connection takes up to three round trips, so fewer requests would gain nothing from it.
+"""
 
 TIMEOUT_SHARE = 0.2
-"""The share of the session's time that a request on a further connection may take, so that it can be repeated."""
+"""The share of the session's time that a request on a further connection may take.
+
+If the request times out, the rest of the time is left to repeat it.
+"""
 
 OpenConnection = Callable[[], AbstractContextManager[Send]]
 """Returns a further connection to the agent. Its first request opens it, and the end of the block closes it."""
 
 
 class ParallelRequests:
-    """Sends requests in parallel. After a failure, and without ``open_connection``, it sends them one by one."""
+    """Sends requests in parallel until one fails, and all later requests one by one.
+
+    If ``open_connection`` is None, all requests are sent one by one.
+    """
 
     def __init__(self, open_connection: OpenConnection | None) -> None:
         self._open_connection = open_connection

@@ -17,7 +17,7 @@ GZIP_LEVEL = 6
 
 
 class Server(ThreadingHTTPServer, ABC):
-    """A server on a free port of loopback. It delays each response by ``delay_seconds``, as a distance would."""
+    """A server on a free port of loopback. To act as a distant server, it delays each response by ``delay_seconds``."""
 
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)

@@ -103,7 +103,10 @@ class CheckReader:
 
 
 def _suggests_acls(agent: Agent, failure: Failure) -> bool:
-    """Return whether a cluster seems to have ACLs, although the poll of ``self`` has ended with this ``failure``."""
+    """Return whether a failed poll of ``self`` points to ACLs: Nomad has denied it, or the user has set a token.
+
+    A token counts only if the request is not allowed. After a timeout, for example, the token proves nothing.
+    """
     return failure.is_denied_by_nomad or (agent.credentials.has_token and is_not_allowed(failure))
 
 

@@ -1,4 +1,7 @@
-"""Tells a poll that was lost from an answer that the check may not have. A yes must not rest on a lost poll."""
+"""Repeats a failed poll whose answer a check needs, and tells a passing failure from a request that is not allowed.
+
+A check must not say yes only because the poll that would have shown a fault has failed.
+"""
 
 from __future__ import annotations
 
