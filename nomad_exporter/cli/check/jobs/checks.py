@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again, is_not_allowed
+from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again
 from nomad_exporter.cli.check.jobs.reads import MIN_READ_SECONDS, READ_SECONDS, JobsRead
 from nomad_exporter.cluster.jobs.checks.options import CheckOptions, may_have_acls
 from nomad_exporter.cluster.jobs.checks.source import Checks, read_checks, without_results
@@ -26,6 +26,11 @@ PAUSE_SECONDS = 2.0
 
 _SELF_SHARE = 0.2
 """The share of the remaining time that a second poll of ``self`` may take."""
+
+_SELF_REMEDY = (
+    "Check that the agent responds, and that any proxy passes on /v1/agent/self and Nomad's errors unchanged. "
+    "To skip Nomad's own service checks, add --no-poll.nomad-checks."
+)
 
 _OUT_OF_TIME = Failure(
     FailureReason.TIMEOUT,
@@ -64,7 +69,10 @@ class CheckReader:
         return replace(read, jobs=jobs, oldest_check=summed.oldest, checks=checks)
 
     def _read_checks(self, read: JobsRead, deadline: Instant, start: Checks | None) -> _Read | Failure:
-        """Read the checks. Return a failure if Nomad's checks are left out only because ``self`` cannot be polled."""
+        """Read the checks. Return a failure if Nomad's checks are left out although nothing has shown ACLs.
+
+        Only the answer to ``self``, or Nomad's denial of that poll, shows ACLs. A token may be a leftover.
+        """
         agent = read.agent.agent
         send = self.connect(agent).get
         seconds = _SELF_SHARE * deadline.since(self.clock())
@@ -79,8 +87,8 @@ class CheckReader:
         if isinstance(outcome, Failure):
             return outcome
         are_checks_left_out = Omission.ACLS in outcome.checks.omissions.values()
-        if are_checks_left_out and isinstance(own, Failure) and not _suggests_acls(agent, own):
-            return replace(own, detail=f"{SELF.path}: {own.detail}")
+        if are_checks_left_out and isinstance(own, Failure) and not own.is_denied_by_nomad:
+            return replace(own, detail=f"{SELF.path}: {own.detail}", remedy=_SELF_REMEDY)
         return outcome
 
     def _read_all(self, send: Send, options: CheckOptions, deadline: Instant, start: Checks | None) -> _Read | Failure:
@@ -100,14 +108,6 @@ class CheckReader:
                 return newest
             self.sleep(pause)
             before = checks
-
-
-def _suggests_acls(agent: Agent, failure: Failure) -> bool:
-    """Return whether a failed poll of ``self`` points to ACLs: Nomad has denied it, or the user has set a token.
-
-    A token counts only if the request is not allowed. After a timeout, for example, the token proves nothing.
-    """
-    return failure.is_denied_by_nomad or (agent.credentials.has_token and is_not_allowed(failure))
 
 
 def _count_answers(checks: Checks) -> int:

@@ -12,6 +12,7 @@ from nomad_exporter.cluster.jobs.read.model import Jobs
 from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.config.checks import ChecksConfig
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
+from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.nomad.statuses import classify_status
@@ -25,6 +26,7 @@ WITH_TOKEN = Agent("s1", SERVER.address, Credentials(Secret("token")))
 CONSUL = Agent("Consul", Address("http", "consul", 8500))
 
 HIDDEN = Reply(404, b"<html>A proxy does not pass this path on.</html>")
+FORBIDDEN = Reply(403, b"<html>Forbidden by a proxy</html>")
 
 
 @pytest.fixture
@@ -109,25 +111,35 @@ def checks_after_lost_poll(server, second_poll, first_poll=REFUSED, agent=SERVER
     return attempt(server, consul=None, nomad=None, agent=after_poll(Snapshot(agent), SELF, first_poll)).jobs.checks
 
 
-@pytest.mark.parametrize("first_poll", [REFUSED, classify_status(Reply(403, b"<html>Forbidden by a proxy</html>"))])
+@pytest.mark.parametrize("first_poll", [REFUSED, classify_status(FORBIDDEN)])
 def test_lost_poll_of_self_hides_no_failing_check(server, first_poll):
     server.run()[0].fail()
     without_acls = Reply(200, self_body(config={"ACL": {"Enabled": False}}))
     assert counts(checks_after_lost_poll(server, without_acls, first_poll)) == (1, 1, 0)
 
 
-@pytest.mark.parametrize(("second_poll", "agent"), [(REFUSED, SERVER), (REFUSED, WITH_TOKEN), (HIDDEN, SERVER)])
+@pytest.mark.parametrize(
+    ("second_poll", "agent"),
+    [
+        (REFUSED, SERVER),
+        (REFUSED, WITH_TOKEN),
+        (HIDDEN, SERVER),
+        (HIDDEN, WITH_TOKEN),
+        (FORBIDDEN, SERVER),
+        (FORBIDDEN, WITH_TOKEN),
+    ],
+)
 def test_checks_are_unknown_while_nothing_shows_acls(server, second_poll, agent):
     server.run()
     checks = checks_after_lost_poll(server, second_poll, agent=agent)
     assert not checks.is_current
     assert "/v1/agent/self: " in str(checks.failure)
+    assert "any proxy" in failure_remedy(checks.failure)
 
 
-@pytest.mark.parametrize(("second_poll", "agent"), [(DENIED, SERVER), (HIDDEN, WITH_TOKEN)])
-def test_checks_are_not_monitored_if_a_denial_or_a_token_shows_acls(server, second_poll, agent):
+def test_checks_are_not_monitored_if_nomads_denial_shows_acls(server):
     server.run()
-    checks = checks_after_lost_poll(server, second_poll, agent=agent)
+    checks = checks_after_lost_poll(server, DENIED)
     assert (checks.is_current, list(checks.omissions)) == (True, ["nomad"])
 
 
