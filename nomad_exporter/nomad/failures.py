@@ -160,7 +160,7 @@ class Failure:
 
     @property
     def is_denied_by_nomad(self) -> bool:
-        """Whether Nomad itself has denied the request. A proxy can also respond with 403, as at its own limits."""
+        """Whether Nomad itself has denied the request. A proxy can also send 403, for example at its limits."""
         return self.reason is FailureReason.UNAUTHORIZED and not self.has_foreign_body
 
     @property

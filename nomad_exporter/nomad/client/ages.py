@@ -24,8 +24,8 @@ A renewed certificate, or a firewall that blocks only new connections, is seen t
 SHORTEST_LIFETIME = 24 * 3600.0
 """A certificate with a shorter lifetime keeps ``MIN_AGE``.
 
-A program may renew a certificate when 5% of its lifetime are left, and the exporter warns when 4% are left. With a
-short lifetime, a connection of ten minutes would hide the renewal until after that warning.
+A program may renew a certificate when 5% of its lifetime is left, and the exporter warns when 4% is left. With a
+short lifetime, a connection that is kept for ten minutes would hide the renewal until after that warning.
 """
 
 MAX_SHARE = 0.04

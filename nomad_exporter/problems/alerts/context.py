@@ -26,9 +26,10 @@ from nomad_exporter.problems.situation.region_nodes import last_known_nodes
 from nomad_exporter.problems.situation.situation import Situation
 
 MAX_HEAD_START = 45.0
-"""By how many seconds a rest can shorten the wait of an alert. No client rests longer in a fleet of up to 2,000.
+"""By how many seconds a rest can shorten the wait of an alert.
 
-In a larger fleet, a rest can take minutes, and an alert without this limit would hardly wait at all.
+With up to 2,000 clients, no rest is longer than this. In a larger fleet, a rest can take minutes, and an alert without
+this limit would hardly wait at all.
 """
 
 _SHOWN_BY: Mapping[Kind, AgentSource[Any]] = {Kind.CLIENT_SILENT: HEALTH, Kind.AGENT_NOT_READY: SELF}

@@ -30,7 +30,10 @@ ELECTION_SECONDS = 30.0
 """For how long an election can make an agent not ready."""
 
 SHORT_REST = 10.0
-"""How many seconds of a client's rest count as silence if a server is monitored. The rest then delays no alert."""
+"""How many seconds of a client's rest count as silence if a server is monitored.
+
+A rest of up to this length therefore delays no alert.
+"""
 
 _OUT_OF_REACH = "{names} cannot be reached by the exporter{place}"
 

@@ -1,4 +1,4 @@
-"""Repeats a failed poll whose answer a check needs, and tells a passing failure from a request that is not allowed.
+"""Repeats a failed poll whose answer a check needs, and tells a temporary failure from a forbidden request.
 
 A check must not say yes only because the poll that would have shown a fault has failed.
 """
@@ -23,5 +23,5 @@ def answer_or_ask_again(agent: Snapshot, source: AgentSource[A], session: Sessio
 
 
 def is_not_allowed(failure: Failure) -> bool:
-    """Return whether a request has failed for its token, or at a proxy that passes on only some paths."""
+    """Return whether a request has failed because of its token, or a proxy has denied it or hides its path."""
     return is_token_at_fault(failure) or failure.status in (404, 405) or failure.reason is FailureReason.REDIRECT
