@@ -10,8 +10,8 @@ To write a test, start from one of these files:
 
 - whether a server may stop: ``unit/agents/judge/quorum/test_server.py``
 - that no failed poll hides a fault of a voter: ``unit/agents/judge/quorum/worlds.py``
-- the cause of a failed task: ``unit/cluster/jobs/test_causes.py``
-- the cause of a failed placement: ``unit/cluster/jobs/test_placement_and_volumes.py``
+- the cause of a failed task: ``unit/jobs/test_causes.py``
+- the cause of a failed placement: ``unit/jobs/test_placement_and_volumes.py``
 - that a problem is found: ``unit/problems/finders/test_servers.py``
 - an HTTP response: ``unit/web/test_health.py``
 - a slow or broken agent: ``contract/agents/test_hostile.py``

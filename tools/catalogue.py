@@ -13,22 +13,22 @@ from nomad_exporter.app.job_subjects import job_subjects
 from nomad_exporter.app.node_subject import node_subject
 from nomad_exporter.app.room_subject import room_subject
 from nomad_exporter.base.clock import now
-from nomad_exporter.cluster.discovery.metrics import DISCOVERY, OMITTED_TARGETS
-from nomad_exporter.cluster.jobs.checks import allocations
-from nomad_exporter.cluster.jobs.metrics import JOB_LABELS, job_metrics
-from nomad_exporter.cluster.jobs.read.endpoints import job_list
-from nomad_exporter.cluster.jobs.read.options import JobOptions
-from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
-from nomad_exporter.cluster.nodes.read.source import NODE_LIST
-from nomad_exporter.cluster.nodes.subject import NODES
-from nomad_exporter.cluster.regions.render import render_listing
-from nomad_exporter.cluster.regions.store import RegionStore
-from nomad_exporter.cluster.room.subject import ROOM
 from nomad_exporter.config.model import build_config
+from nomad_exporter.discovery.metrics import DISCOVERY, OMITTED_TARGETS
+from nomad_exporter.drain.room.subject import ROOM
+from nomad_exporter.jobs.checks import allocations
+from nomad_exporter.jobs.metrics import JOB_LABELS, job_metrics
+from nomad_exporter.jobs.read.endpoints import job_list
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.subject import CHECKS, JOBS
+from nomad_exporter.nodes.read.source import NODE_LIST
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.session import NomadRequest
 from nomad_exporter.nomad.sources import SOURCES, Source
 from nomad_exporter.output.metrics.family import Family
 from nomad_exporter.problems.metrics import BESIDE_DUE, DUE, PROBLEMS
+from nomad_exporter.regions.render import render_listing
+from nomad_exporter.regions.store import RegionStore
 from tests.support.settings import settings
 
 _CONFIG = build_config(settings(), agents=())

@@ -49,7 +49,7 @@ TESTS = (
     "tests/contract/agents/test_recordings.py",
     "tests/contract/cost/test_garbage.py",
     # croniter
-    "tests/unit/cluster/jobs/judge/test_cron.py",
+    "tests/unit/jobs/judge/test_cron.py",
     # jinja2 and prometheus_client
     "tests/unit/output/metrics",
     "tests/unit/web",

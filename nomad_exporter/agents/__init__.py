@@ -13,5 +13,5 @@ Read the modules in this order:
 The other modules help the poller and the store, mostly to compare a reading with the previous one.
 ``tests/unit/agents/test_core.py`` runs steps 1 to 4.
 
-This package imports neither ``cluster/`` nor ``problems/``, which ``make lint`` checks.
+This package imports nothing about discovery, regions, nodes, jobs or problems, which ``make lint`` checks.
 """

@@ -26,24 +26,20 @@ from nomad_exporter.app.warnings import (
 )
 from nomad_exporter.base import logs
 from nomad_exporter.base.certificates import Chain
-from nomad_exporter.cluster.discovery.discoverer import CLIENT_CHANGE_SECONDS, SERVER_CHANGE_SECONDS, Discoverer
-from nomad_exporter.cluster.discovery.discoverer import poll_name as discovery_poll_name
-from nomad_exporter.cluster.discovery.fleet import whole_fleet, without_duplicates
-from nomad_exporter.cluster.discovery.log import log_discoveries
-from nomad_exporter.cluster.jobs.read.check_results import RegionChecks
-from nomad_exporter.cluster.jobs.subject import JOBS
-from nomad_exporter.cluster.nodes.subject import NODES
-from nomad_exporter.cluster.pace import Pacer
-from nomad_exporter.cluster.regions.listing import Listing
-from nomad_exporter.cluster.regions.reader import RegionReader
-from nomad_exporter.cluster.regions.render import render_listing
-from nomad_exporter.cluster.regions.store import RegionStore
-from nomad_exporter.cluster.room.subject import PAUSE_SECONDS
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.reload import reject_unsafe_reload
+from nomad_exporter.discovery.discoverer import CLIENT_CHANGE_SECONDS, SERVER_CHANGE_SECONDS, Discoverer
+from nomad_exporter.discovery.discoverer import poll_name as discovery_poll_name
+from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
+from nomad_exporter.discovery.log import log_discoveries
+from nomad_exporter.drain.room.subject import PAUSE_SECONDS
 from nomad_exporter.http_server.server import CallSoon
 from nomad_exporter.http_server.systemd import ALIVE, READY, STOPPING, Notify, reloading
+from nomad_exporter.jobs.read.check_results import RegionChecks
+from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.nodes.pace import Pacer
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import Agent, RegionKey, Secret
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
@@ -57,6 +53,10 @@ from nomad_exporter.problems.record.recorder import Recorder
 from nomad_exporter.problems.situation.region_checks import region_checks
 from nomad_exporter.problems.situation.unproven_clients import can_find_unproven_nodes, find_unproven_nodes
 from nomad_exporter.problems.watch.watch import CALM_TICK_SECONDS, TICK_SECONDS, Watch
+from nomad_exporter.regions.listing import Listing
+from nomad_exporter.regions.reader import RegionReader
+from nomad_exporter.regions.render import render_listing
+from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.schedule.schedule import Schedule
 from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable
 from nomad_exporter.web.self_metrics import SelfMetrics

@@ -8,9 +8,9 @@ from itertools import zip_longest
 from typing import Any
 
 from nomad_exporter.agents.poller import Poller, PollGroup
-from nomad_exporter.cluster.pace import Pacer
 from nomad_exporter.config.intervals import PollConfig
 from nomad_exporter.config.model import Config
+from nomad_exporter.nodes.pace import Pacer
 from nomad_exporter.nomad.agent import Agent, AgentKey
 from nomad_exporter.nomad.client.transport import Transport, find_transport
 from nomad_exporter.nomad.models import Role

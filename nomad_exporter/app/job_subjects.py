@@ -9,31 +9,31 @@ from functools import partial
 from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cluster.jobs.checks.metrics import CHECK_METRICS
-from nomad_exporter.cluster.jobs.checks.options import CheckOptions, may_have_acls
-from nomad_exporter.cluster.jobs.checks.source import Checks, read_checks
-from nomad_exporter.cluster.jobs.checks.summary import sum_checks
-from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs, shift_jobs
-from nomad_exporter.cluster.jobs.judge.patterns import is_selected
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
-from nomad_exporter.cluster.jobs.metrics import job_metrics
-from nomad_exporter.cluster.jobs.read.check_results import RegionChecks
-from nomad_exporter.cluster.jobs.read.model import Jobs
-from nomad_exporter.cluster.jobs.read.options import EligibleNodes, SilentNodes
-from nomad_exporter.cluster.jobs.read.source import JobOptions, read_jobs
-from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
-from nomad_exporter.cluster.nodes.read.model import Nodes
-from nomad_exporter.cluster.nodes.read.source import read_node_list
-from nomad_exporter.cluster.regions.listing import Listing
-from nomad_exporter.cluster.regions.metrics import SubjectMetrics
-from nomad_exporter.cluster.regions.subject import Subject
 from nomad_exporter.config.jobs import JobsConfig
 from nomad_exporter.config.model import Config
+from nomad_exporter.jobs.checks.metrics import CHECK_METRICS
+from nomad_exporter.jobs.checks.options import CheckOptions, may_have_acls
+from nomad_exporter.jobs.checks.source import Checks, read_checks
+from nomad_exporter.jobs.checks.summary import sum_checks
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs, shift_jobs
+from nomad_exporter.jobs.judge.patterns import is_selected
+from nomad_exporter.jobs.judge.verdict import JudgedJobs
+from nomad_exporter.jobs.metrics import job_metrics
+from nomad_exporter.jobs.read.check_results import RegionChecks
+from nomad_exporter.jobs.read.model import Jobs
+from nomad_exporter.jobs.read.options import EligibleNodes, SilentNodes
+from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.jobs.subject import CHECKS, JOBS
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.nodes.read.model import Nodes
+from nomad_exporter.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.session import Session
+from nomad_exporter.regions.listing import Listing
+from nomad_exporter.regions.metrics import SubjectMetrics
+from nomad_exporter.regions.subject import Subject
 
 FindNodes = Callable[[RegionKey], Listing[Nodes, JudgedNodes] | None]
 """Returns the newest listing of the nodes of a region."""

@@ -6,16 +6,16 @@ from collections.abc import Iterable
 from functools import partial
 from typing import Any
 
-from nomad_exporter.cluster.discovery.cluster import Discovery
-from nomad_exporter.cluster.discovery.node_names import node_names
-from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes, shift_nodes
-from nomad_exporter.cluster.nodes.metrics import MINIMAL_NODE_METRICS, NODE_METRICS
-from nomad_exporter.cluster.nodes.read.history_source import read_nodes
-from nomad_exporter.cluster.nodes.read.model import with_names
-from nomad_exporter.cluster.nodes.subject import NODES
-from nomad_exporter.cluster.regions.metrics import SubjectMetrics
-from nomad_exporter.cluster.regions.subject import Subject
 from nomad_exporter.config.model import Config
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.node_names import node_names
+from nomad_exporter.nodes.judge.all_nodes import judge_nodes, shift_nodes
+from nomad_exporter.nodes.metrics import MINIMAL_NODE_METRICS, NODE_METRICS
+from nomad_exporter.nodes.read.history_source import read_nodes
+from nomad_exporter.nodes.read.model import with_names
+from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.regions.metrics import SubjectMetrics
+from nomad_exporter.regions.subject import Subject
 
 
 def node_subject(config: Config, discoveries: Iterable[Discovery] = ()) -> Subject[Any, Any, SubjectMetrics[Any, Any]]:

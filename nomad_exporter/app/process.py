@@ -16,10 +16,10 @@ from nomad_exporter.app.open_files import raise_file_limit, share_files
 from nomad_exporter.app.warnings import log_warnings, warn_of_file_limit
 from nomad_exporter.base import logs
 from nomad_exporter.base.text import shorten
-from nomad_exporter.cluster.room.subject import PAUSE_SECONDS, PAUSE_VARIABLE
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.watch import WATCH_SECONDS, FileWatch
 from nomad_exporter.config.web_current import WEB_WATCH_SECONDS, CurrentWebConfig
+from nomad_exporter.drain.room.subject import PAUSE_SECONDS, PAUSE_VARIABLE
 from nomad_exporter.http_server.guard import WebConfig
 from nomad_exporter.http_server.listen import address_of
 from nomad_exporter.http_server.server import CallSoon, Listener, serve

@@ -10,17 +10,17 @@ from typing import Any
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.app.job_subjects import options_of
 from nomad_exporter.base.clock import Clock
-from nomad_exporter.cluster.jobs.subject import JOBS
-from nomad_exporter.cluster.nodes.subject import NODES
-from nomad_exporter.cluster.regions.metrics import SubjectMetrics
-from nomad_exporter.cluster.regions.store import RegionStore
-from nomad_exporter.cluster.regions.subject import Subject
-from nomad_exporter.cluster.room.read import read_room
-from nomad_exporter.cluster.room.subject import ROOM, ROOM_METRICS, Exemption, Room
-from nomad_exporter.cluster.room.timing import find_exemption, find_marks, is_calm
 from nomad_exporter.config.model import Config
+from nomad_exporter.drain.room.read import read_room
+from nomad_exporter.drain.room.subject import ROOM, ROOM_METRICS, Exemption, Room
+from nomad_exporter.drain.room.timing import find_exemption, find_marks, is_calm
+from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.session import Session
+from nomad_exporter.regions.metrics import SubjectMetrics
+from nomad_exporter.regions.store import RegionStore
+from nomad_exporter.regions.subject import Subject
 
 LOOKS_PER_PAUSE = 15
 """How often in each pause the exporter looks whether a read is due. A look sends no request."""

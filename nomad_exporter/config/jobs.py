@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.intervals import MAX_AGE_INTERVALS, MAX_TIMEOUT_SHARE, PollConfig, reject_long_timeout
 from nomad_exporter.config.settings import Settings
+from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.job_meta import meta_label
 

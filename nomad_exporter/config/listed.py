@@ -8,11 +8,11 @@ from dataclasses import replace
 from typing import Any, NoReturn
 
 from nomad_exporter.base.upgrade import UpgradeStep
-from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.file import FIELDS, FILE_ONLY_KEYS, AgentEntries, parse_value
 from nomad_exporter.config.model import build_agent, build_seed
 from nomad_exporter.config.settings import AGENT, DISCOVER, SETTINGS, Settings
+from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent, AgentKey, name_in_region
 
 _NO_AGENT_SETTINGS: Mapping[str, Any] = {

@@ -9,7 +9,6 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from nomad_exporter.base.upgrade import UpgradeStep
-from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.config import file as config_file
 from nomad_exporter.config import task, warnings
 from nomad_exporter.config.consul_variables import reject_plain_http, with_consul_variables
@@ -23,6 +22,7 @@ from nomad_exporter.config.parsers import parse_setting
 from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import DISCOVER, SETTINGS, Settings
 from nomad_exporter.config.task import GetNodeName
+from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent
 
 MAX_AGENTS = 20_000

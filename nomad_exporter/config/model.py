@@ -9,8 +9,6 @@ from ipaddress import ip_network
 from pathlib import Path
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
-from nomad_exporter.cluster.discovery.trust import Seed, needs_allow
-from nomad_exporter.cluster.nodes.judge.ephemeral import EphemeralNodes
 from nomad_exporter.config.checks import ChecksConfig, build_checks_config
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.intervals import PollConfig, build_poll_config, limit_requests, with_long_intervals
@@ -18,7 +16,9 @@ from nomad_exporter.config.jobs import JobsConfig, build_jobs_config
 from nomad_exporter.config.parsers import ExternalUrl
 from nomad_exporter.config.settings import Settings
 from nomad_exporter.config.tls import build_tls
+from nomad_exporter.discovery.trust import Seed, needs_allow
 from nomad_exporter.http_server.listen import Listen
+from nomad_exporter.nodes.judge.ephemeral import EphemeralNodes
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Address, Agent, Credentials, Proxy, RegionKey
 
 

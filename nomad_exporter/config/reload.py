@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from nomad_exporter.base.text import format_list
-from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.config.errors import DocumentError
 from nomad_exporter.config.model import Config
+from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent
 
 PROTECTED_KEYS = (

@@ -10,7 +10,6 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from nomad_exporter.base.text import format_list
-from nomad_exporter.cluster.discovery.trust import Seed
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.file import AgentEntries, File
 from nomad_exporter.config.jobs import JobsConfig
@@ -18,6 +17,7 @@ from nomad_exporter.config.parsers import agent_url
 from nomad_exporter.config.quoting import suggest
 from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import AGENT, CONSUL_SETTINGS, DISCOVER, FILE_VARIABLE, PREFIX, SETTINGS, Settings
+from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Issuer, shared_names, unique_name
 
 _VARIABLE_TO_SET: Mapping[str, str] = {

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
-from nomad_exporter.cluster.jobs.read.troubles import Cause
+from nomad_exporter.jobs.judge.verdict import JudgedJob
+from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import FaultyPart
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 
-from nomad_exporter.cluster.jobs.report.selection import JobSelection
+from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, ProblemKey, with_causes_from
 from nomad_exporter.problems.traits import Area

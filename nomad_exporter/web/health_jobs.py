@@ -7,12 +7,12 @@ from collections.abc import Collection, Mapping, Sequence
 from nomad_exporter.agents.judge.reasons import JOBS_QUESTION
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
-from nomad_exporter.cluster.jobs.judge.region import RegionJobs
-from nomad_exporter.cluster.jobs.report.answer import report_jobs
-from nomad_exporter.cluster.jobs.report.entries import SelectionReason
-from nomad_exporter.cluster.jobs.report.output import jobs_to_dict
-from nomad_exporter.cluster.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.http_server.http import HTTPError, Request, Response
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.jobs.report.answer import report_jobs
+from nomad_exporter.jobs.report.entries import SelectionReason
+from nomad_exporter.jobs.report.output import jobs_to_dict
+from nomad_exporter.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.output.reports.report import OK_REASON
 from nomad_exporter.problems.situation.region_jobs import of_clusters
 from nomad_exporter.web.health import json_response

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 
 from nomad_exporter.agents.judge.summaries import NO_AGENT
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.judge.region import GapReason
-from nomad_exporter.cluster.jobs.report.answer import report_jobs
-from nomad_exporter.cluster.jobs.report.entries import SelectionReason
-from nomad_exporter.cluster.jobs.report.selection import JobSelection
 from nomad_exporter.http_server.http import HTTPError, Request, Response
+from nomad_exporter.jobs.judge.region import GapReason
+from nomad_exporter.jobs.report.answer import report_jobs
+from nomad_exporter.jobs.report.entries import SelectionReason
+from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.output.reports.report import CheckState, Report, to_dict

@@ -6,7 +6,7 @@ import asyncio
 
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.discovery.gaps import find_gap
+from nomad_exporter.discovery.gaps import find_gap
 from nomad_exporter.http_server.http import HTTPError, Request, Response, text
 from nomad_exporter.web.site import ReloadError, Site
 

@@ -8,8 +8,8 @@ from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.pace import Pacer
 from nomad_exporter.http_server.http import Request
+from nomad_exporter.nodes.pace import Pacer
 from nomad_exporter.web.selection import named_snapshots
 from nomad_exporter.web.site import Site
 

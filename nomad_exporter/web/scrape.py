@@ -12,12 +12,12 @@ from prometheus_client.exposition import gzip_accepted
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.metrics.page import agent_sections
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.discovery.metrics import discovery_sections
-from nomad_exporter.cluster.regions.render import RenderedListing, region_sections
+from nomad_exporter.discovery.metrics import discovery_sections
 from nomad_exporter.http_server.http import Request, Response
 from nomad_exporter.output.metrics.formats import Format, Section, choose_format, encode, render_sections
 from nomad_exporter.problems.metrics import PROBLEMS, alert_sections
 from nomad_exporter.problems.situation.verdicts import judge_alike, judge_clusters
+from nomad_exporter.regions.render import RenderedListing, region_sections
 from nomad_exporter.web.selection import select_agents
 from nomad_exporter.web.site import Site
 

@@ -13,9 +13,9 @@ from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
-from nomad_exporter.cluster.discovery.cluster import Discovery
-from nomad_exporter.cluster.discovery.gaps import find_gap
-from nomad_exporter.cluster.discovery.targets import select_scraped, target_address, target_group, target_role
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.gaps import find_gap
+from nomad_exporter.discovery.targets import select_scraped, target_address, target_group, target_role
 from nomad_exporter.http_server.http import JSON, HTTPError, Request, Response
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.nomad.models import Role

@@ -17,10 +17,10 @@ from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
 from nomad_exporter.base.upgrade import UpgradeStep
-from nomad_exporter.cluster.discovery.gaps import find_gap
-from nomad_exporter.cluster.nodes.judge.texts import describe_node, node_remedy
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
+from nomad_exporter.discovery.gaps import find_gap
 from nomad_exporter.http_server.http import HTTPError, Request
+from nomad_exporter.nodes.judge.texts import describe_node, node_remedy
+from nomad_exporter.nodes.judge.verdict import JudgedNode
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.situation.expected_agents import find_unjudged
 from nomad_exporter.web.site import Entries, Site

@@ -10,14 +10,14 @@ from dataclasses import KW_ONLY, dataclass, field
 from nomad_exporter.agents.metrics.render import Rendered
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.pace import Pacer
-from nomad_exporter.cluster.regions.render import RenderedListing, render_listing
-from nomad_exporter.cluster.regions.store import RegionStore
+from nomad_exporter.nodes.pace import Pacer
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.events.event import DatedEvent
 from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.record.record import Record
 from nomad_exporter.problems.situation.knowledge import Knowledge
+from nomad_exporter.regions.render import RenderedListing, render_listing
+from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.web.self_metrics import SelfMetrics
 
 Entries = tuple[Entry[Rendered], ...]

@@ -1,7 +1,7 @@
 """Hand-made jobs and nodes that were healthy, and have been broken for some seconds."""
 
-from nomad_exporter.cluster.jobs.read.model import Group, PlacementReason
-from nomad_exporter.cluster.jobs.read.troubles import Cause, Origin, Trouble
+from nomad_exporter.jobs.read.model import Group, PlacementReason
+from nomad_exporter.jobs.read.troubles import Cause, Origin, Trouble
 from tests.support.node_lists import REGION, down, judged, node
 from tests.support.pages import NOW
 from tests.support.region_jobs import read, service

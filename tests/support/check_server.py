@@ -9,10 +9,10 @@ from datetime import UTC, datetime
 from urllib.parse import parse_qs, urlsplit
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.checks.options import CheckOptions
-from nomad_exporter.cluster.jobs.checks.source import read_checks
-from nomad_exporter.cluster.jobs.checks.summary import sum_checks
-from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.jobs.checks.options import CheckOptions
+from nomad_exporter.jobs.checks.source import read_checks
+from nomad_exporter.jobs.checks.summary import sum_checks
+from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session

@@ -13,12 +13,12 @@ from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.store import Store
 from nomad_exporter.app.node_subject import node_subject
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.discovery.cluster import with_seeds
-from nomad_exporter.cluster.discovery.fleet import whole_fleet, without_duplicates
-from nomad_exporter.cluster.discovery.refresh import refresh
-from nomad_exporter.cluster.discovery.round import RoundContext
-from nomad_exporter.cluster.discovery.trust import Seed
-from nomad_exporter.cluster.nodes.subject import NODES
+from nomad_exporter.discovery.cluster import with_seeds
+from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
+from nomad_exporter.discovery.refresh import refresh
+from nomad_exporter.discovery.round import RoundContext
+from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import Address, Agent, RegionKey, Secret
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason

@@ -7,11 +7,11 @@ from pathlib import Path
 from urllib.parse import parse_qs, unquote, urlsplit
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.drain.read.layout import read_layout
-from nomad_exporter.cluster.drain.report import DrainReport, report_drain
-from nomad_exporter.cluster.jobs.read.options import JobOptions
-from nomad_exporter.cluster.jobs.read.session import JobSession
-from nomad_exporter.cluster.nodes.read.source import NODE_LIST
+from nomad_exporter.drain.read.layout import read_layout
+from nomad_exporter.drain.report import DrainReport, report_drain
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.read.session import JobSession
+from nomad_exporter.nodes.read.source import NODE_LIST
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session

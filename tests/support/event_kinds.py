@@ -1,8 +1,8 @@
 """The kinds of events that the exporter logs."""
 
 from nomad_exporter.agents.events import AgentChange
-from nomad_exporter.cluster.jobs.events import JobChange
-from nomad_exporter.cluster.nodes.events import NodeChange
+from nomad_exporter.jobs.events import JobChange
+from nomad_exporter.nodes.events import NodeChange
 from nomad_exporter.output.events.event import EventKind
 from nomad_exporter.output.events.limits import TRUNCATED
 from nomad_exporter.problems.record.events import ProblemChange

@@ -18,15 +18,15 @@ from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.metrics.render import Rendered, render_agent
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.store import Entry, Store
-from nomad_exporter.cluster.nodes.read.source import FIRST_PAGE
-from nomad_exporter.cluster.nodes.subject import NODES
-from nomad_exporter.cluster.regions.store import RegionStore
+from nomad_exporter.nodes.read.source import FIRST_PAGE
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.output.metrics.formats import Format
+from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_exporter.web.site import Site
 from tests.support.answers import AGENT, FakeWire, self_body

@@ -10,9 +10,10 @@ from msgspec.structs import replace
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
-from nomad_exporter.cluster.jobs.judge.region import RegionJobs
-from nomad_exporter.cluster.jobs.read.model import (
+from nomad_exporter.http_server.http import Response
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.jobs.read.model import (
     Deployment,
     DeploymentStatus,
     Group,
@@ -23,7 +24,6 @@ from nomad_exporter.cluster.jobs.read.model import (
     PeriodicSchedule,
     Runs,
 )
-from nomad_exporter.http_server.http import Response
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_exporter.web.site import Site

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 from nomad_exporter.agents.snapshot import Reading
-from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
-from nomad_exporter.cluster.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
-from nomad_exporter.cluster.nodes.read.model import Nodes
-from nomad_exporter.cluster.nodes.read.node import Driver, Node
-from nomad_exporter.cluster.nodes.subject import NODES
+from nomad_exporter.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.nodes.read.model import Nodes
+from nomad_exporter.nodes.read.node import Driver, Node
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.web.site import Site

@@ -14,7 +14,6 @@ from nomad_exporter.agents.poller import Poller, poll
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.regions.store import RegionStore
 from nomad_exporter.http_server.http import Request, Respond, Response
 from nomad_exporter.nomad.agent import Address, Agent, Credentials
 from nomad_exporter.nomad.client.tls import Certificates
@@ -29,6 +28,7 @@ from nomad_exporter.problems.record.record import Record, first_record, next_ste
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.situation import Situation as WholeSituation
 from nomad_exporter.problems.situation.situation import whole_situation
+from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.web.responder import responder
 from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_exporter.web.site import Site

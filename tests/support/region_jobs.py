@@ -8,10 +8,10 @@ from typing import Any
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
-from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap, RegionJobs
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
-from nomad_exporter.cluster.jobs.read.model import Deployment, DeploymentStatus, Group, Job, JobKey, JobKind, Jobs, Runs
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
+from nomad_exporter.jobs.judge.verdict import JudgedJobs
+from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Group, Job, JobKey, JobKind, Jobs, Runs
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.reports.remedy import Remedy

@@ -17,11 +17,11 @@ from nomad_exporter.agents.judge.cluster import ClusterState, cluster_states, cl
 from nomad_exporter.agents.judge.live import live
 from nomad_exporter.agents.judge.ready import ready
 from nomad_exporter.base.credential_files import CredentialError
-from nomad_exporter.cluster.jobs.judge.one_job import judge_job
-from nomad_exporter.cluster.jobs.judge.region import GapReason
 from nomad_exporter.config import parsers
 from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.config.warnings import about_ignored_settings
+from nomad_exporter.jobs.judge.one_job import judge_job
+from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nomad.client.classification import classify
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import HEALTH

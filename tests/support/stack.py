@@ -10,10 +10,10 @@ import json
 from collections import Counter
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
-from nomad_exporter.cluster.jobs.judge.region import RegionJobs
-from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
-from nomad_exporter.cluster.nodes.read.model import Nodes
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.record.record import first_record, next_step
 from nomad_exporter.problems.situation.situation import Situation

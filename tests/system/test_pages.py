@@ -11,8 +11,8 @@ import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 
 from nomad_exporter.agents.judge.reasons import OUTAGE_RECOVERY_GUIDE
-from nomad_exporter.cluster.jobs.judge.region import GapReason
-from nomad_exporter.cluster.jobs.read.model import Capability
+from nomad_exporter.jobs.judge.region import GapReason
+from nomad_exporter.jobs.read.model import Capability
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.web.status.page import status
 from nomad_sim.page import TABS

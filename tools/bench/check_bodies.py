@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from hashlib import blake2b
 
-from nomad_exporter.cluster.jobs.read.check_results import Provider
+from nomad_exporter.jobs.read.check_results import Provider
 from tools.bench.job_allocations import Body
 from tools.bench.job_bodies import specification
 from tools.bench.job_model import NANOSECONDS, Job

@@ -24,10 +24,10 @@ from typing import Any
 
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.app.interpreter import GC_THRESHOLDS
-from nomad_exporter.cluster.jobs.read.check_results import Provider
 from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.config.parsers import agent_url, consul_url
 from nomad_exporter.http_server.http import Response
+from nomad_exporter.jobs.read.check_results import Provider
 from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure

@@ -26,7 +26,7 @@ from typing import IO, NamedTuple, cast
 
 import uvloop
 
-from nomad_exporter.cluster.nodes.read.source import FIRST_PAGE
+from nomad_exporter.nodes.read.source import FIRST_PAGE
 from tests.support.recordings import NO_NODES, situation, with_barriers
 from tools.bench.certificates import agent_context
 from tools.bench.nodes import node_host, node_id

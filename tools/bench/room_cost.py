@@ -27,12 +27,12 @@ from typing import Any, NamedTuple
 from nomad_exporter.app.interpreter import GC_THRESHOLDS
 from nomad_exporter.app.room_subject import READ_SECONDS
 from nomad_exporter.base.clock import now
-from nomad_exporter.cluster.jobs.read.source import JobOptions, read_jobs
-from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
-from nomad_exporter.cluster.nodes.read.source import read_node_list
-from nomad_exporter.cluster.room.read import read_room
-from nomad_exporter.cluster.room.subject import PAUSE_SECONDS, Room
 from nomad_exporter.config.parsers import agent_url
+from nomad_exporter.drain.room.read import read_room
+from nomad_exporter.drain.room.subject import PAUSE_SECONDS, Room
+from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import Agent, Tls
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network

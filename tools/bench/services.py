@@ -8,7 +8,7 @@ from functools import partial
 from urllib.parse import parse_qsl
 
 from nomad_exporter.base.clock import Clock
-from nomad_exporter.cluster.jobs.read.check_results import Provider
+from nomad_exporter.jobs.read.check_results import Provider
 from tools.bench import check_bodies
 from tools.bench.job_allocations import Body, allocations
 from tools.bench.job_model import NANOSECONDS, Job, Kind, make_job

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
+from nomad_exporter.nodes.judge.conditions import NodeCondition
 from tools.dashboards.board import LEADER_CHANGES, RESTARTS, VERSION_CHANGES, Board, Row
 from tools.dashboards.links import row_link, tile_link
 from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD

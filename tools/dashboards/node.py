@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.models import units
 
-from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
+from nomad_exporter.nodes.judge.conditions import NodeCondition
 from tools.dashboards.board import RESTARTS, Board, Row
 from tools.dashboards.links import row_link
 from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from nomad_exporter.agents.judge.cluster import ClusterStatus
-from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
+from nomad_exporter.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES
 from tools.dashboards.queries import AHEAD, JOINED, WHOLE_RANGE, with_label
 

@@ -11,10 +11,10 @@ from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.agents.metrics.transitions import TRANSITIONS
 from nomad_exporter.base import durations
 from nomad_exporter.cli import entry
-from nomad_exporter.cluster.jobs.judge.causes import CAUSES
-from nomad_exporter.cluster.jobs.judge.states import JOB_STATES
 from nomad_exporter.config.intervals import LONG_INTERVALS
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
+from nomad_exporter.jobs.judge.causes import CAUSES
+from nomad_exporter.jobs.judge.states import JOB_STATES
 from nomad_exporter.nomad.failures import FAILURE_REASONS
 from nomad_exporter.output.metrics.family import Family
 from nomad_exporter.output.metrics.formats import Format, encode

@@ -7,20 +7,20 @@ from typing import Any
 
 from nomad_exporter.agents.metrics import page, render
 from nomad_exporter.base import backoff, credential_files, durations
-from nomad_exporter.cluster.discovery import client_search, discoverer
-from nomad_exporter.cluster.jobs.checks import consul
-from nomad_exporter.cluster.jobs.checks import nomad as nomad_checks
-from nomad_exporter.cluster.jobs.judge import cron, cron_dialect
-from nomad_exporter.cluster.jobs.metrics import JOBS_PER_HOUR
-from nomad_exporter.cluster.jobs.read.endpoints import allocations, dispatched, job_list
-from nomad_exporter.cluster.jobs.read.endpoints.fields import NAME_LIMIT
-from nomad_exporter.cluster.jobs.read.session import BODY_LIMIT, MAX_SINGLE_REQUESTS
-from nomad_exporter.cluster.nodes.metrics import NODES_PER_HOUR
-from nomad_exporter.cluster.nodes.read import source as nodes
-from nomad_exporter.cluster.nodes.read.decoding import DRIVERS_LIMIT
-from nomad_exporter.cluster.nodes.read.history import HISTORIES_LIMIT
 from nomad_exporter.config import load, yaml
+from nomad_exporter.discovery import client_search, discoverer
 from nomad_exporter.http_server import connection_limit, protocol, request_limits
+from nomad_exporter.jobs.checks import consul
+from nomad_exporter.jobs.checks import nomad as nomad_checks
+from nomad_exporter.jobs.judge import cron, cron_dialect
+from nomad_exporter.jobs.metrics import JOBS_PER_HOUR
+from nomad_exporter.jobs.read.endpoints import allocations, dispatched, job_list
+from nomad_exporter.jobs.read.endpoints.fields import NAME_LIMIT
+from nomad_exporter.jobs.read.session import BODY_LIMIT, MAX_SINGLE_REQUESTS
+from nomad_exporter.nodes.metrics import NODES_PER_HOUR
+from nomad_exporter.nodes.read import source as nodes
+from nomad_exporter.nodes.read.decoding import DRIVERS_LIMIT
+from nomad_exporter.nodes.read.history import HISTORIES_LIMIT
 from nomad_exporter.nomad import bounded, raft_configuration
 from nomad_exporter.nomad.client import sockets, stream
 from nomad_exporter.nomad.decoding import TEXT_LIMIT

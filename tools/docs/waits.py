@@ -7,12 +7,12 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from nomad_exporter.base import durations
-from nomad_exporter.cluster.jobs.checks.summary import LASTING_SECONDS
-from nomad_exporter.cluster.jobs.judge import clients, patience
-from nomad_exporter.cluster.jobs.judge.periodic import LAUNCH_GRACE
-from nomad_exporter.cluster.jobs.judge.troubles import START_PATIENCE
-from nomad_exporter.cluster.jobs.read.model import STALL_SECONDS
-from nomad_exporter.cluster.jobs.read.troubles import Cause
+from nomad_exporter.jobs.checks.summary import LASTING_SECONDS
+from nomad_exporter.jobs.judge import clients, patience
+from nomad_exporter.jobs.judge.periodic import LAUNCH_GRACE
+from nomad_exporter.jobs.judge.troubles import START_PATIENCE
+from nomad_exporter.jobs.read.model import STALL_SECONDS
+from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.problems.finders import jobs as of_jobs
 from nomad_exporter.problems.finders import nodes as of_nodes
 from nomad_exporter.problems.kinds import DEPENDENCIES, Kind

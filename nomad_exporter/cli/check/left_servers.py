@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Set
 from dataclasses import replace
 
-from nomad_exporter.cluster.discovery.cluster import Discovery, Region, with_admissions
-from nomad_exporter.cluster.discovery.discovered_agent import DiscoveredAgent
-from nomad_exporter.cluster.discovery.inventory import server_registration
+from nomad_exporter.discovery.cluster import Discovery, Region, with_admissions
+from nomad_exporter.discovery.discovered_agent import DiscoveredAgent
+from nomad_exporter.discovery.inventory import server_registration
 
 
 def with_left_servers(discovery: Discovery, names: Set[str]) -> Discovery:

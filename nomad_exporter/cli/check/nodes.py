@@ -14,21 +14,21 @@ from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import format_list
-from nomad_exporter.cluster.discovery.cluster import Discovery
-from nomad_exporter.cluster.discovery.round import DiscoveryError, RoundContext
-from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
-from nomad_exporter.cluster.nodes.judge.conditions import GONE, MISSING, NodeCondition
-from nomad_exporter.cluster.nodes.judge.ephemeral import EphemeralNodes
-from nomad_exporter.cluster.nodes.judge.texts import (
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.round import DiscoveryError, RoundContext
+from nomad_exporter.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.nodes.judge.conditions import GONE, MISSING, NodeCondition
+from nomad_exporter.nodes.judge.ephemeral import EphemeralNodes
+from nomad_exporter.nodes.judge.texts import (
     describe_driver,
     describe_node,
     driver_remedy,
     node_remedy,
 )
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
-from nomad_exporter.cluster.nodes.read.history import HistorySearch, plan_search
-from nomad_exporter.cluster.nodes.read.history_source import continue_search
-from nomad_exporter.cluster.nodes.read.model import Nodes
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nodes.read.history import HistorySearch, plan_search
+from nomad_exporter.nodes.read.history_source import continue_search
+from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.output.reports.remedy import Remedy

@@ -18,14 +18,14 @@ from nomad_exporter.base.text import format_list, list_known
 from nomad_exporter.cli.check.left_servers import with_left_servers
 from nomad_exporter.cli.check.names import ask_for_names
 from nomad_exporter.cli.check.nodes import Histories, ListedNodes, explain_unpolled, list_nodes, read_histories
-from nomad_exporter.cluster.discovery.cluster import Discovery, by_cluster, with_seeds
-from nomad_exporter.cluster.discovery.fleet import whole_fleet, without_duplicates
-from nomad_exporter.cluster.discovery.gaps import find_failures, find_gap, find_refusals
-from nomad_exporter.cluster.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_token
-from nomad_exporter.cluster.discovery.refresh import refresh
-from nomad_exporter.cluster.discovery.round import RoundContext
-from nomad_exporter.cluster.discovery.trust import Seed
-from nomad_exporter.cluster.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
+from nomad_exporter.discovery.cluster import Discovery, by_cluster, with_seeds
+from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
+from nomad_exporter.discovery.gaps import find_failures, find_gap, find_refusals
+from nomad_exporter.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_token
+from nomad_exporter.discovery.refresh import refresh
+from nomad_exporter.discovery.round import RoundContext
+from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.network import Network

@@ -9,9 +9,9 @@ import click
 
 from nomad_exporter.agents.judge.reasons import DEPLOYMENT_QUESTION, DRAIN_QUESTION, JOBS_QUESTION, Question
 from nomad_exporter.base.text import list_known
-from nomad_exporter.cluster.discovery.trust import Seed
-from nomad_exporter.cluster.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
 from nomad_exporter.config.model import Config
+from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
 from nomad_exporter.nomad.agent import Agent, shared_names
 
 _QUESTIONS_OF_FLAGS: Mapping[str, tuple[str, ...]] = {

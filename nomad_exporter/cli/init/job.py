@@ -15,12 +15,12 @@ from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.scrape_jobs import may_have_tls
 from nomad_exporter.cli.init.survey import Cluster
 from nomad_exporter.cli.init.tokens import suggest_token_files, would_need_allow
-from nomad_exporter.cluster.discovery.seeds import DEFAULT_REGION
-from nomad_exporter.cluster.discovery.trust import Seed, certificate_name, required_server_name
 from nomad_exporter.config.file import File
 from nomad_exporter.config.parsers import AgentUrl
 from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.config.settings import SETTINGS, Settings
+from nomad_exporter.discovery.seeds import DEFAULT_REGION
+from nomad_exporter.discovery.trust import Seed, certificate_name, required_server_name
 from nomad_exporter.nomad.models import Role
 
 NAME = "nomad-exporter-central"

@@ -12,9 +12,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from nomad_exporter.cli.init.survey import Cluster
-from nomad_exporter.cluster.discovery.seeds import DEFAULT_REGION
-from nomad_exporter.cluster.discovery.targets import is_scraped_at_polled_address
-from nomad_exporter.cluster.discovery.trust import Seed, required_server_name
+from nomad_exporter.discovery.seeds import DEFAULT_REGION
+from nomad_exporter.discovery.targets import is_scraped_at_polled_address
+from nomad_exporter.discovery.trust import Seed, required_server_name
 from nomad_exporter.nomad.agent import Agent, Tls
 from nomad_exporter.nomad.models import Role
 

@@ -10,11 +10,11 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from nomad_exporter.base.clock import now
-from nomad_exporter.cluster.discovery.cluster import by_cluster
-from nomad_exporter.cluster.discovery.round import DiscoveryError, RoundContext
-from nomad_exporter.cluster.discovery.seeds import ask_first_that_fits, tls_attempts
-from nomad_exporter.cluster.discovery.trust import Seed, required_server_name
 from nomad_exporter.config.model import Config
+from nomad_exporter.discovery.cluster import by_cluster
+from nomad_exporter.discovery.round import DiscoveryError, RoundContext
+from nomad_exporter.discovery.seeds import ask_first_that_fits, tls_attempts
+from nomad_exporter.discovery.trust import Seed, required_server_name
 from nomad_exporter.nomad.agent import Agent, Tls
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network

@@ -7,7 +7,7 @@ from pathlib import Path
 from urllib.parse import quote_plus
 
 from nomad_exporter.cli.init.survey import Cluster
-from nomad_exporter.cluster.discovery.trust import needs_allow
+from nomad_exporter.discovery.trust import needs_allow
 from nomad_exporter.nomad.agent import Credentials
 
 SUGGESTED_TOKEN_FILE = Path("nomad-token")

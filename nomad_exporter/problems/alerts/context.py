@@ -12,10 +12,10 @@ from typing import Any
 from nomad_exporter.agents.judge.all_agents import AgentState
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cluster.discovery.cluster import Discovery
-from nomad_exporter.cluster.jobs.judge.region import JobsGap
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.jobs.judge.region import JobsGap
+from nomad_exporter.jobs.judge.verdict import JudgedJobs
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF, AgentSource
 from nomad_exporter.problems.finders.failed_polls import find_unreadable_regions

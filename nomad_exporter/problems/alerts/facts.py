@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 from nomad_exporter.agents.judge.quorum.remedies import absent_voters
 from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.base.text import format_count, format_list, truncate
-from nomad_exporter.cluster.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING
+from nomad_exporter.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.output.reports.remedy import nomad_command

@@ -28,8 +28,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.discovery.metrics import filter_label
-from nomad_exporter.cluster.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_OFF
+from nomad_exporter.discovery.metrics import filter_label
+from nomad_exporter.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_OFF
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.problems.alerts.alert import Alert, AlertKey, Aside, Labels, id_of

@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.judge.texts import format_time
-from nomad_exporter.cluster.jobs.subject import JOBS
+from nomad_exporter.jobs.judge.texts import format_time
+from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.finders.agents import about_agent

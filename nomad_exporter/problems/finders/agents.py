@@ -12,8 +12,8 @@ from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.read.model import JobKey
-from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
+from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Role

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.quorum.evidence import NO_RESPONSE_YET
 from nomad_exporter.agents.judge.reasons import LEADERLESS_REASONS, VerdictReason
-from nomad_exporter.cluster.jobs.read.model import Backlog, PlacementReason
-from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, Cause
+from nomad_exporter.jobs.read.model import Backlog, PlacementReason
+from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, Cause
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import LOCKED_OUT, FailureReason
 from nomad_exporter.problems.finders.scheduler import is_held_up, last_backlog

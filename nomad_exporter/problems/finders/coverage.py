@@ -8,7 +8,7 @@ from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.quorum.messages import format_names
 from nomad_exporter.agents.judge.quorum.remedies import MONITOR_WHOLE_CLUSTER
 from nomad_exporter.base.text import format_list
-from nomad_exporter.cluster.nodes.judge.conditions import RUNNING
+from nomad_exporter.nodes.judge.conditions import RUNNING
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS
 from nomad_exporter.output.reports.remedy import Remedy

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from nomad_exporter.cluster.jobs.judge.patterns import is_selected, named_jobs
-from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap
-from nomad_exporter.cluster.jobs.judge.states import JobState
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
-from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.jobs.judge.patterns import is_selected, named_jobs
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap
+from nomad_exporter.jobs.judge.states import JobState
+from nomad_exporter.jobs.judge.verdict import JudgedJob
+from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 from nomad_exporter.problems.kinds import Kind

@@ -12,9 +12,9 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list, printable, truncate
-from nomad_exporter.cluster.jobs.judge.errors import ERRORS, describe_error, retry_advice
-from nomad_exporter.cluster.jobs.read.client_symptoms import SEVERAL_JOBS
-from nomad_exporter.cluster.jobs.read.troubles import REGISTRY_ERRORS, VAULT_ERRORS, TaskError, Trouble
+from nomad_exporter.jobs.judge.errors import ERRORS, describe_error, retry_advice
+from nomad_exporter.jobs.read.client_symptoms import SEVERAL_JOBS
+from nomad_exporter.jobs.read.troubles import REGISTRY_ERRORS, VAULT_ERRORS, TaskError, Trouble
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import NO_REMEDY, Remedy
 from nomad_exporter.problems.kinds import Kind

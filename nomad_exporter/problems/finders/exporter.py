@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from nomad_exporter.agents.judge.reasons import Question
-from nomad_exporter.cluster.discovery.cluster import Discovery
-from nomad_exporter.cluster.discovery.gaps import find_failures, find_refusals, find_shared_ids, find_undiscovered
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.gaps import find_failures, find_refusals, find_shared_ids, find_undiscovered
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from nomad_exporter.base.text import format_list, truncate
-from nomad_exporter.cluster.jobs.judge.errors import ERRORS, ErrorRow
-from nomad_exporter.cluster.jobs.judge.remedy import SHORT_ID
-from nomad_exporter.cluster.nodes.judge.texts import exclusion_advice
+from nomad_exporter.jobs.judge.errors import ERRORS, ErrorRow
+from nomad_exporter.jobs.judge.remedy import SHORT_ID
+from nomad_exporter.nodes.judge.texts import exclusion_advice
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import MAX_NAME_LENGTH, About, Problem, as_read

@@ -7,14 +7,14 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.verdict import in_brackets
-from nomad_exporter.cluster.jobs.judge.brief import remedy_with_stable_command, tell_briefly
-from nomad_exporter.cluster.jobs.judge.patience import is_confirmed
-from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap, RegionJobs
-from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
-from nomad_exporter.cluster.jobs.judge.texts import name_namespaces
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs
-from nomad_exporter.cluster.jobs.read.model import Capability, Deployment, DeploymentStatus, JobKind, Jobs
-from nomad_exporter.cluster.jobs.read.troubles import Cause
+from nomad_exporter.jobs.judge.brief import remedy_with_stable_command, tell_briefly
+from nomad_exporter.jobs.judge.patience import is_confirmed
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
+from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.jobs.judge.texts import name_namespaces
+from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
+from nomad_exporter.jobs.read.model import Capability, Deployment, DeploymentStatus, JobKind, Jobs
+from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason, failure_remedy
 from nomad_exporter.output.reports.remedy import Remedy

@@ -8,8 +8,8 @@ from typing import NamedTuple
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.verdict import in_brackets
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING, NodeCondition
-from nomad_exporter.cluster.nodes.judge.texts import (
+from nomad_exporter.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING, NodeCondition
+from nomad_exporter.nodes.judge.texts import (
     REMOVED,
     describe_driver,
     describe_listing,
@@ -17,9 +17,9 @@ from nomad_exporter.cluster.nodes.judge.texts import (
     driver_remedy,
     node_remedy,
 )
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
-from nomad_exporter.cluster.nodes.read.node import Node
-from nomad_exporter.cluster.nodes.read.source import PATH as NODES_PATH
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nodes.read.node import Node
+from nomad_exporter.nodes.read.source import PATH as NODES_PATH
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.output.reports.remedy import Remedy

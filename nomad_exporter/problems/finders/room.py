@@ -9,10 +9,10 @@ from dataclasses import replace
 from nomad_exporter.base import durations
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_count, format_list, truncate
-from nomad_exporter.cluster.jobs.judge.patterns import is_selected
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
-from nomad_exporter.cluster.jobs.read.model import JobKey
-from nomad_exporter.cluster.room.subject import MAX_CLIENTS, Exemption, LossShortage, Room
+from nomad_exporter.drain.room.subject import MAX_CLIENTS, Exemption, LossShortage, Room
+from nomad_exporter.jobs.judge.patterns import is_selected
+from nomad_exporter.jobs.judge.verdict import JudgedJobs
+from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason, failure_remedy
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command

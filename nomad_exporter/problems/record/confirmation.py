@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Container, Sequence
 from dataclasses import replace
 
-from nomad_exporter.cluster.jobs.read.troubles import CLIENT_ERRORS, Phase
+from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, Phase
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import Kind

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 
 from nomad_exporter.base.text import format_list, printable, truncate
-from nomad_exporter.cluster.jobs.read.troubles import Cause
+from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import DEPENDENCIES, Kind

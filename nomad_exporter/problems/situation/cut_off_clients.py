@@ -10,9 +10,9 @@ from nomad_exporter.agents.attribution import is_rebuilt
 from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.reasons import LEADERLESS_REASONS, Question, VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cluster.nodes.judge.conditions import MISSING, NodeCondition
-from nomad_exporter.cluster.nodes.judge.texts import cut_off_remedy
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nodes.judge.conditions import MISSING, NodeCondition
+from nomad_exporter.nodes.judge.texts import cut_off_remedy
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF

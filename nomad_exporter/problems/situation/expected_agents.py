@@ -12,11 +12,11 @@ from typing import NamedTuple
 from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
-from nomad_exporter.cluster.discovery.cluster import Discovery
-from nomad_exporter.cluster.discovery.unnamed_servers import find_unnamed_servers
-from nomad_exporter.cluster.nodes.judge.conditions import GONE, MISSING
-from nomad_exporter.cluster.nodes.judge.texts import describe_node, node_remedy
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.unnamed_servers import find_unnamed_servers
+from nomad_exporter.nodes.judge.conditions import GONE, MISSING
+from nomad_exporter.nodes.judge.texts import describe_node, node_remedy
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import RegionKey, unique_name
 from nomad_exporter.output.reports.report import CheckState, Report
 

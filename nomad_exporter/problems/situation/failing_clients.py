@@ -8,13 +8,13 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.judge.clients import ClientFault, judge_client
-from nomad_exporter.cluster.jobs.judge.region import RegionJobs
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
-from nomad_exporter.cluster.jobs.read.client_symptoms import ClientSymptom, LastStarts
-from nomad_exporter.cluster.jobs.read.model import JobKey
-from nomad_exporter.cluster.nodes.judge.conditions import NodeCondition
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.jobs.judge.clients import ClientFault, judge_client
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.jobs.judge.verdict import JudgedJobs
+from nomad_exporter.jobs.read.client_symptoms import ClientSymptom, LastStarts
+from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.nodes.judge.conditions import NodeCondition
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.problems.situation.region_nodes import RegionNodes, last_known_nodes
 
 

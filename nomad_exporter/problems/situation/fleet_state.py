@@ -15,7 +15,6 @@ from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.regions.subject import RegionSource
 from nomad_exporter.nomad.agent import Agent, AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
@@ -26,6 +25,7 @@ from nomad_exporter.problems.situation.healthy_clients import (
     select_agents_to_inspect,
 )
 from nomad_exporter.problems.situation.timeline import UNSEEN, Timeline
+from nomad_exporter.regions.subject import RegionSource
 
 LOGGED_QUESTIONS = (Question.LIVE, Question.READY)
 """The verdicts that are logged for each agent. ``quorum`` is left out, because it changes for all servers at once."""

@@ -10,16 +10,16 @@ from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.certificates import Chain
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.discovery.cluster import Discovery
-from nomad_exporter.cluster.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_OFF, RegionJobs
-from nomad_exporter.cluster.jobs.subject import JOBS
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
-from nomad_exporter.cluster.nodes.subject import NODES
-from nomad_exporter.cluster.regions.store import RegionStore
-from nomad_exporter.cluster.room.subject import ROOM, Room
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.drain.room.subject import ROOM, Room
+from nomad_exporter.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_OFF, RegionJobs
+from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.situation.fleet_state import FleetState
 from nomad_exporter.problems.situation.region_jobs import all_regions, region_jobs
+from nomad_exporter.regions.store import RegionStore
 
 
 @dataclass(frozen=True, slots=True)

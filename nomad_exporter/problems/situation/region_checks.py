@@ -6,11 +6,11 @@ from typing import Any
 
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.read.check_results import RegionChecks, as_outdated
-from nomad_exporter.cluster.jobs.subject import CHECKS
-from nomad_exporter.cluster.regions.choice import newest_failure
-from nomad_exporter.cluster.regions.store import RegionStore
+from nomad_exporter.jobs.read.check_results import RegionChecks, as_outdated
+from nomad_exporter.jobs.subject import CHECKS
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.regions.choice import newest_failure
+from nomad_exporter.regions.store import RegionStore
 
 
 def region_checks(region: RegionKey, agents: Store[Any], regions: RegionStore[Any], now: Instant) -> RegionChecks:

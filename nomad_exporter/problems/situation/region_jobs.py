@@ -8,8 +8,8 @@ from typing import Any
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.discovery.cluster import Discovery
-from nomad_exporter.cluster.jobs.judge.region import (
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.jobs.judge.region import (
     GapReason,
     JobsGap,
     RegionJobs,
@@ -17,11 +17,11 @@ from nomad_exporter.cluster.jobs.judge.region import (
     obstacle_gap,
     waiting_gap,
 )
-from nomad_exporter.cluster.jobs.subject import JOBS
-from nomad_exporter.cluster.regions.choice import newest_failure, servers_to_ask
-from nomad_exporter.cluster.regions.store import RegionStore
+from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.problems.situation.region_checks import checks_age
+from nomad_exporter.regions.choice import newest_failure, servers_to_ask
+from nomad_exporter.regions.store import RegionStore
 
 
 def all_regions(agents: Store[Any], discoveries: Iterable[Discovery]) -> list[RegionKey]:

@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
-from nomad_exporter.cluster.nodes.subject import NODES
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.problems.situation.knowledge import Knowledge

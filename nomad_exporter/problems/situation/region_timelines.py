@@ -6,19 +6,19 @@ from collections.abc import Callable, Hashable, Mapping
 from typing import Any, NamedTuple
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.judge.region import RegionJobs
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
-from nomad_exporter.cluster.jobs.read.model import JobKey
-from nomad_exporter.cluster.jobs.subject import JOBS
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode, JudgedNodes
-from nomad_exporter.cluster.nodes.subject import NODES
-from nomad_exporter.cluster.regions.subject import RegionSource
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.jobs.judge.verdict import JudgedJob
+from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.situation.failing_clients import failing_node_ids
 from nomad_exporter.problems.situation.fleet_state import Circumstances, FleetState, RegionTimelines, Timelines
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.statuses import JobStatus, MachineStatus, Status, job_status, node_status
 from nomad_exporter.problems.situation.timeline import UNSEEN
+from nomad_exporter.regions.subject import RegionSource
 
 
 class _Followed(NamedTuple):

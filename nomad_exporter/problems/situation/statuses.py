@@ -11,11 +11,11 @@ from enum import Enum
 
 from nomad_exporter.agents.judge.all_agents import AgentState, JudgedAgent
 from nomad_exporter.agents.judge.tone import Tone
-from nomad_exporter.cluster.jobs.judge.states import Condition, JobState
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
-from nomad_exporter.cluster.jobs.read.model import JobKind
-from nomad_exporter.cluster.nodes.judge.conditions import RUNNING, NodeCondition
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
+from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.jobs.judge.verdict import JudgedJob
+from nomad_exporter.jobs.read.model import JobKind
+from nomad_exporter.nodes.judge.conditions import RUNNING, NodeCondition
+from nomad_exporter.nodes.judge.verdict import JudgedNode
 from nomad_exporter.problems.situation.silent_clients import Silence
 
 

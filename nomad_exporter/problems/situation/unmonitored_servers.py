@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 from nomad_exporter.agents.judge.quorum.remedies import AWAIT_DISCOVERY, LIST_EVERY_SERVER, with_monitoring_advice
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.base.text import format_list
-from nomad_exporter.cluster.discovery.cluster import Discovery
-from nomad_exporter.cluster.discovery.gaps import group_refused_agents
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.gaps import group_refused_agents
 from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS
 from nomad_exporter.nomad.models import Role
 

@@ -7,13 +7,13 @@ from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Store
-from nomad_exporter.cluster.jobs.read.options import SilentNode, SilentNodes
-from nomad_exporter.cluster.nodes.read.node import Node
-from nomad_exporter.cluster.nodes.subject import NODES
-from nomad_exporter.cluster.regions.store import RegionStore
+from nomad_exporter.jobs.read.options import SilentNode, SilentNodes
+from nomad_exporter.nodes.read.node import Node
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.problems.situation.detection import find_detection
+from nomad_exporter.regions.store import RegionStore
 
 
 def find_unproven_nodes(region: RegionKey, agents: Store[Any], regions: RegionStore[Any]) -> SilentNodes:

@@ -14,7 +14,7 @@ from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.discovery.gaps import find_undiscovered
+from nomad_exporter.discovery.gaps import find_undiscovered
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.problems.situation.advice import needs_advice, with_advice
 from nomad_exporter.problems.situation.healthy_clients import ClientProfile

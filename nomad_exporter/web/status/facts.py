@@ -14,7 +14,7 @@ from nomad_exporter.agents.replication import stored_index
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.certificates import Chain
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.nodes.judge.texts import describe_node
+from nomad_exporter.nodes.judge.texts import describe_node
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.report.selection import select_jobs
 from nomad_exporter.http_server.http import HTTPError, Request, Response
+from nomad_exporter.jobs.report.selection import select_jobs
 from nomad_exporter.problems.situation.region_jobs import all_regions
 from nomad_exporter.web.health_jobs import single_value
 from nomad_exporter.web.route import Route

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from nomad_exporter.base.text import format_count
-from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap, RegionJobs
-from nomad_exporter.cluster.jobs.judge.texts import name_namespaces
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
-from nomad_exporter.cluster.jobs.read.check_results import GroupChecks, RegionChecks
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
+from nomad_exporter.jobs.judge.texts import name_namespaces
+from nomad_exporter.jobs.judge.verdict import JudgedJobs
+from nomad_exporter.jobs.read.check_results import GroupChecks, RegionChecks
 from nomad_exporter.problems.situation.statuses import JobStatus
 from nomad_exporter.web.status.times import age_text
 

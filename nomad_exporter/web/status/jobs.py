@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.judge.region import RegionJobs
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob
-from nomad_exporter.cluster.jobs.subject import JOBS
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.jobs.judge.verdict import JudgedJob
+from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.situation.fleet_state import FleetState
 from nomad_exporter.problems.situation.region_timelines import job_statuses

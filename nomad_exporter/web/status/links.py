@@ -8,9 +8,9 @@ from itertools import islice
 from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
-from nomad_exporter.cluster.jobs.read.model import JobKey
-from nomad_exporter.cluster.nodes.read.node import Node
 from nomad_exporter.http_server.http import Request
+from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.problems.problem import Problem

@@ -10,10 +10,10 @@ from typing import Generic, TypeVar
 
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.discovery.gaps import find_undiscovered
-from nomad_exporter.cluster.jobs.judge.region import JobsGap, RegionJobs
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.discovery.gaps import find_undiscovered
 from nomad_exporter.http_server.http import HTTPError, Request, Response
+from nomad_exporter.jobs.judge.region import JobsGap, RegionJobs
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.situation.region_jobs import of_clusters
 from nomad_exporter.problems.situation.situation import Situation, in_clusters, whole_situation

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.tone import Tone
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNode
-from nomad_exporter.cluster.nodes.read.source import NODES_LIMIT
+from nomad_exporter.nodes.judge.verdict import JudgedNode
+from nomad_exporter.nodes.read.source import NODES_LIMIT
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.situation.cut_off_clients import is_cut_off

@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from nomad_exporter.agents.judge.tone import Tone
-from nomad_exporter.cluster.jobs.events import namespace_of
-from nomad_exporter.cluster.jobs.report.selection import JobSelection
+from nomad_exporter.jobs.events import namespace_of
+from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.events.event import DatedEvent
 from nomad_exporter.problems.finders.all_problems import worst_first

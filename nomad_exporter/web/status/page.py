@@ -6,8 +6,8 @@ from collections.abc import Collection, Sequence
 
 from nomad_exporter.agents.judge.all_agents import AgentState
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.http_server.http import Request, Response
+from nomad_exporter.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.situation.region_jobs import of_clusters
 from nomad_exporter.problems.situation.situation import (

@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from nomad_exporter.agents.judge.tone import Tone
-from nomad_exporter.cluster.jobs.judge.region import RegionJobs
-from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.problems.finders.all_problems import worst_first
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, with_causes_from

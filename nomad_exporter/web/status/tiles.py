@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import NamedTuple, TypeVar
 
 from nomad_exporter.agents.judge.tone import Tone
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.kinds import NOT_MONITORED
 from nomad_exporter.problems.problem import Problem

@@ -6,7 +6,7 @@ import shlex
 import pytest
 from msgspec.structs import replace
 
-from nomad_exporter.cluster.jobs.judge.region import GapReason
+from nomad_exporter.jobs.judge.region import GapReason
 from tests.simulation.scrapes import FORMING_MINUTES
 from tests.support.pages import NOW
 from tests.support.region_jobs import gap, given_up, read

@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
-from nomad_exporter.cluster.jobs.judge.region import GapReason, RegionJobs
-from nomad_exporter.cluster.nodes.read.node import Driver
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
+from nomad_exporter.nodes.read.node import Driver
 from tests.simulation.stories import Once, alert_minutes, deviations, pair, restart
 from tests.support.job_server import read_recording
 from tests.support.node_lists import node

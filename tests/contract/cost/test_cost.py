@@ -12,8 +12,8 @@ from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.metrics.render import render_agent
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
-from nomad_exporter.cluster.nodes.read.source import NODE_LIST
-from nomad_exporter.cluster.nodes.subject import NODES
+from nomad_exporter.nodes.read.source import NODE_LIST
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.raft_configuration import RAFT_SERVERS_LIMIT
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply

@@ -19,7 +19,7 @@ from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.cli.check import reports
 from nomad_exporter.cli.check.result import format_json
-from nomad_exporter.cluster.discovery.log import log_discoveries
+from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role

@@ -14,23 +14,23 @@ import pytest
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.app.job_subjects import REFRESH_INTERVALS, job_subjects
 from nomad_exporter.app.node_subject import node_subject
-from nomad_exporter.cluster.jobs.checks.options import CheckOptions
-from nomad_exporter.cluster.jobs.checks.source import read_checks
-from nomad_exporter.cluster.jobs.judge.states import BROKEN, JobState
-from nomad_exporter.cluster.jobs.read.check_results import Provider, RegionChecks
-from nomad_exporter.cluster.jobs.read.endpoints.dispatched import RUNS_LIMIT
-from nomad_exporter.cluster.jobs.read.endpoints.placements import placements_request
-from nomad_exporter.cluster.jobs.read.fact_kinds import SCALE_REFRESHES
-from nomad_exporter.cluster.jobs.read.model import JobKey, Jobs
-from nomad_exporter.cluster.jobs.read.session import MAX_SINGLE_REQUESTS
-from nomad_exporter.cluster.jobs.read.source import JobOptions, read_jobs
-from nomad_exporter.cluster.jobs.read.troubles import Cause
-from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
-from nomad_exporter.cluster.regions.render import region_sections, render_listing
-from nomad_exporter.cluster.regions.store import RegionStore
+from nomad_exporter.jobs.checks.options import CheckOptions
+from nomad_exporter.jobs.checks.source import read_checks
+from nomad_exporter.jobs.judge.states import BROKEN, JobState
+from nomad_exporter.jobs.read.check_results import Provider, RegionChecks
+from nomad_exporter.jobs.read.endpoints.dispatched import RUNS_LIMIT
+from nomad_exporter.jobs.read.endpoints.placements import placements_request
+from nomad_exporter.jobs.read.fact_kinds import SCALE_REFRESHES
+from nomad_exporter.jobs.read.model import JobKey, Jobs
+from nomad_exporter.jobs.read.session import MAX_SINGLE_REQUESTS
+from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.jobs.read.troubles import Cause
+from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session
+from nomad_exporter.regions.render import region_sections, render_listing
+from nomad_exporter.regions.store import RegionStore
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, CONFIG
 from tests.support.rendering import exposition

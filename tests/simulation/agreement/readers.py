@@ -15,18 +15,18 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.reads import READ_SECONDS, JobReader, JobsRead
 from nomad_exporter.cli.check.jobs.regions import RegionAccess
-from nomad_exporter.cluster.jobs.checks.options import CheckOptions
-from nomad_exporter.cluster.jobs.checks.source import Checks, read_checks
-from nomad_exporter.cluster.jobs.checks.summary import sum_checks
-from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJobs
-from nomad_exporter.cluster.jobs.read import fact_kinds
-from nomad_exporter.cluster.jobs.read.model import Jobs
-from nomad_exporter.cluster.jobs.read.source import JobOptions, read_jobs
-from nomad_exporter.cluster.jobs.report.selection import JobSelection
-from nomad_exporter.cluster.nodes.read.history_source import read_nodes
-from nomad_exporter.cluster.nodes.read.model import Nodes
 from nomad_exporter.config.checks import ChecksConfig
+from nomad_exporter.jobs.checks.options import CheckOptions
+from nomad_exporter.jobs.checks.source import Checks, read_checks
+from nomad_exporter.jobs.checks.summary import sum_checks
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.judge.verdict import JudgedJobs
+from nomad_exporter.jobs.read import fact_kinds
+from nomad_exporter.jobs.read.model import Jobs
+from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.jobs.report.selection import JobSelection
+from nomad_exporter.nodes.read.history_source import read_nodes
+from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session

@@ -12,13 +12,13 @@ from msgspec import structs
 
 from nomad_exporter.agents.snapshot import REGIONS_PER_HOUR, Reading, Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.nodes.subject import NODES
-from nomad_exporter.cluster.regions.reader import Receipt
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import RESPONSIVE, UNRESPONSIVE, Failure, FailureReason
 from nomad_exporter.nomad.models import Autopilot, Health, Members, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.nomad.stats import StatKind
+from nomad_exporter.regions.reader import Receipt
 from tests.support.answers import AGENT, HEALTHY, REFUSED, START, health, self_answer
 from tests.support.certificates import yearly
 

@@ -12,14 +12,14 @@ import pytest
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.app.job_subjects import job_subjects
 from nomad_exporter.app.node_subject import node_subject
-from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
-from nomad_exporter.cluster.nodes.read.model import Nodes
-from nomad_exporter.cluster.regions.listing import Listing
 from nomad_exporter.config.model import build_config
+from nomad_exporter.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import SELF, Reply
+from nomad_exporter.regions.listing import Listing
 from tests.support.answers import AGENT
 from tests.support.job_server import JobServer, allocation
 from tests.support.pages import recorded

@@ -9,8 +9,8 @@ import pytest
 
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.app.runtime import Runtime
-from nomad_exporter.cluster.nodes.read.source import FIRST_PAGE, NODE_LIST
 from nomad_exporter.config.model import build_config
+from nomad_exporter.nodes.read.source import FIRST_PAGE, NODE_LIST
 from nomad_exporter.nomad.sources import HEALTH
 from tests.simulation.history import History
 from tests.simulation.scene import Scene

@@ -10,8 +10,8 @@ import pytest
 from msgspec import inspect
 from msgspec.json import Decoder
 
-from nomad_exporter import cluster, nomad
-from nomad_exporter.cluster.jobs.read.endpoints import job_list
+from nomad_exporter import discovery, drain, jobs, nodes, nomad, regions
+from nomad_exporter.jobs.read.endpoints import job_list
 from nomad_exporter.nomad.bounded import SMALL_BODY_ENTRIES, BoundedDecoder, TooMany, build_outline
 from nomad_exporter.nomad.reply import Reply
 
@@ -112,7 +112,7 @@ def test_list_that_cannot_be_counted_is_an_error_at_import():
 @pytest.mark.ci
 def test_no_decoder_without_a_limit_has_a_list_or_a_map():
     outlines = {}
-    for package in (cluster, nomad):
+    for package in (discovery, drain, jobs, nodes, nomad, regions):
         for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
             for name, value in vars(importlib.import_module(module.name)).items():
                 if isinstance(value, Decoder):

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.cluster.room.subject import PAUSE_VARIABLE
+from nomad_exporter.drain.room.subject import PAUSE_VARIABLE
 from nomad_exporter.problems.alerts.speed import SPEED_VARIABLE
 from nomad_sim import processes
 from nomad_sim.certificates import CertificateFiles

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.cluster.jobs.read import fact_kinds
+from nomad_exporter.jobs.read import fact_kinds
 from tests.simulation.agreement.actions import ON_CLIENT, ON_JOBS
 from tests.simulation.agreement.generate import THEMES, generate
 from tests.simulation.agreement.play import JobsPlay

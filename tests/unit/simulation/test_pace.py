@@ -16,10 +16,10 @@ import pytest
 
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.app.exporter import Exporter
-from nomad_exporter.cluster import pace
 from nomad_exporter.config import intervals
 from nomad_exporter.config.intervals import LARGE_FLEET, LONG_INTERVALS
 from nomad_exporter.http_server.http import Response
+from nomad_exporter.nodes import pace
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.problems.finders.nodes import REBOOT_SECONDS
 from nomad_exporter.problems.kinds import REBOOT

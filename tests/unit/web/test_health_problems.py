@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.cluster.jobs.judge.region import GapReason
+from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.record.record import Record, next_step

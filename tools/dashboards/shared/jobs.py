@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from nomad_exporter.cluster.jobs.judge.states import Condition
+from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.statuses import BY_JOB_STATE, JobStatus
 from tools.dashboards.links import row_link, tile_link

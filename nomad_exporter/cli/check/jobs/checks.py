@@ -10,11 +10,11 @@ from nomad_exporter.agents.poller import Wire
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again
 from nomad_exporter.cli.check.jobs.reads import MIN_READ_SECONDS, READ_SECONDS, JobsRead
-from nomad_exporter.cluster.jobs.checks.options import CheckOptions, may_have_acls
-from nomad_exporter.cluster.jobs.checks.source import Checks, read_checks, without_results
-from nomad_exporter.cluster.jobs.checks.summary import SummedChecks, sum_checks
-from nomad_exporter.cluster.jobs.read.check_results import JobChecks, Omission, RegionChecks
 from nomad_exporter.config.checks import ChecksConfig
+from nomad_exporter.jobs.checks.options import CheckOptions, may_have_acls
+from nomad_exporter.jobs.checks.source import Checks, read_checks, without_results
+from nomad_exporter.jobs.checks.summary import SummedChecks, sum_checks
+from nomad_exporter.jobs.read.check_results import JobChecks, Omission, RegionChecks
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Send

@@ -14,13 +14,13 @@ from nomad_exporter.cli.check.budget import plan_budget
 from nomad_exporter.cli.check.jobs.election import Asker
 from nomad_exporter.cli.check.polls import GRACE_SECONDS
 from nomad_exporter.cli.check.threads import run_until
-from nomad_exporter.cluster.discovery.client_search import read_clients
-from nomad_exporter.cluster.discovery.inventory import Clients
-from nomad_exporter.cluster.discovery.round import DiscoveryError
-from nomad_exporter.cluster.discovery.seeds import DEFAULT_PORT_OFFSET, DEFAULT_REGION, SeedInfo
-from nomad_exporter.cluster.discovery.trust import Refusal, Seed
-from nomad_exporter.cluster.jobs.report.doubt import UnprovenClient
-from nomad_exporter.cluster.nodes.read.node import Node
+from nomad_exporter.discovery.client_search import read_clients
+from nomad_exporter.discovery.inventory import Clients
+from nomad_exporter.discovery.round import DiscoveryError
+from nomad_exporter.discovery.seeds import DEFAULT_PORT_OFFSET, DEFAULT_REGION, SeedInfo
+from nomad_exporter.discovery.trust import Refusal, Seed
+from nomad_exporter.jobs.report.doubt import UnprovenClient
+from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, advertised_address
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Health, Role

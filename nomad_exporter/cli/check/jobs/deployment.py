@@ -13,26 +13,26 @@ from nomad_exporter.cli.check.jobs.hints import read_hint, report_doubt
 from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.reads import READ_SECONDS, JobsRead
 from nomad_exporter.cli.check.jobs.run import JOBS_TOKEN_REMEDY, JobsCheck
-from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
-from nomad_exporter.cluster.jobs.judge.region import failure_gap
-from nomad_exporter.cluster.jobs.judge.verdict import JudgedJob, JudgedJobs
-from nomad_exporter.cluster.jobs.read.check_results import RegionChecks
-from nomad_exporter.cluster.jobs.read.endpoints.copies import has_copy
-from nomad_exporter.cluster.jobs.read.endpoints.versions import Version
-from nomad_exporter.cluster.jobs.read.model import JobKey, JobKind
-from nomad_exporter.cluster.jobs.read.rollout import Rollout, read_rollout, without_old_troubles
-from nomad_exporter.cluster.jobs.read.session import JobSession, is_denied
-from nomad_exporter.cluster.jobs.report.answer import report_jobs
-from nomad_exporter.cluster.jobs.report.deployment import (
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.judge.region import failure_gap
+from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
+from nomad_exporter.jobs.read.check_results import RegionChecks
+from nomad_exporter.jobs.read.endpoints.copies import has_copy
+from nomad_exporter.jobs.read.endpoints.versions import Version
+from nomad_exporter.jobs.read.model import JobKey, JobKind
+from nomad_exporter.jobs.read.rollout import Rollout, read_rollout, without_old_troubles
+from nomad_exporter.jobs.read.session import JobSession, is_denied
+from nomad_exporter.jobs.report.answer import report_jobs
+from nomad_exporter.jobs.report.deployment import (
     DeploymentAnswer,
     clients_relied_on,
     report_deployment,
     with_doubt,
 )
-from nomad_exporter.cluster.jobs.report.entries import SelectionReason, gap_report, job_labels, job_name
-from nomad_exporter.cluster.jobs.report.progress import DeploymentProgress
-from nomad_exporter.cluster.jobs.report.selection import JobSelection, PlacedJob, find_job
-from nomad_exporter.cluster.nodes.read.source import read_node_list
+from nomad_exporter.jobs.report.entries import SelectionReason, gap_report, job_labels, job_name
+from nomad_exporter.jobs.report.progress import DeploymentProgress
+from nomad_exporter.jobs.report.selection import JobSelection, PlacedJob, find_job
+from nomad_exporter.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.session import Session

@@ -16,22 +16,22 @@ from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.reads import OpenFurther, job_options
 from nomad_exporter.cli.check.jobs.regions import RegionAccess
 from nomad_exporter.cli.check.jobs.run import JUDGING_SHARE, explain_obstacle
-from nomad_exporter.cluster.drain.read.layout import read_layout
-from nomad_exporter.cluster.drain.report import (
+from nomad_exporter.drain.read.layout import read_layout
+from nomad_exporter.drain.report import (
     DrainReport,
     clients_relied_on,
     relies_on_clients,
     report_drain,
     with_doubt,
 )
-from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap, failure_gap
-from nomad_exporter.cluster.jobs.read.model import Obstacle
-from nomad_exporter.cluster.jobs.read.session import JobSession
-from nomad_exporter.cluster.jobs.read.source import is_too_old
-from nomad_exporter.cluster.jobs.report.entries import SelectionReason
-from nomad_exporter.cluster.nodes.read.model import Nodes, possible_names
-from nomad_exporter.cluster.nodes.read.node import DOWN, Node
-from nomad_exporter.cluster.nodes.read.source import NODE_LIST
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap, failure_gap
+from nomad_exporter.jobs.read.model import Obstacle
+from nomad_exporter.jobs.read.session import JobSession
+from nomad_exporter.jobs.read.source import is_too_old
+from nomad_exporter.jobs.report.entries import SelectionReason
+from nomad_exporter.nodes.read.model import Nodes, possible_names
+from nomad_exporter.nodes.read.node import DOWN, Node
+from nomad_exporter.nodes.read.source import NODE_LIST
 from nomad_exporter.nomad.agent import Agent, name_in_region
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from nomad_exporter.agents.failover import FAILOVER_SECONDS, patience_of
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.cluster.jobs.read.options import JobOptions
-from nomad_exporter.cluster.jobs.read.session import JobRequest, JobSession, is_token_at_fault
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.read.session import JobRequest, JobSession, is_token_at_fault
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.reply import Reply, Send

@@ -13,10 +13,10 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import list_known, printable
 from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again, is_not_allowed
-from nomad_exporter.cluster.jobs.judge.region import GapReason
-from nomad_exporter.cluster.jobs.report.deployment import DeploymentAnswer
-from nomad_exporter.cluster.jobs.report.entries import SelectionReason
-from nomad_exporter.cluster.jobs.report.selection import JobSelection
+from nomad_exporter.jobs.judge.region import GapReason
+from nomad_exporter.jobs.report.deployment import DeploymentAnswer
+from nomad_exporter.jobs.report.entries import SelectionReason
+from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import MEMBERS

@@ -10,10 +10,10 @@ import shlex
 from collections.abc import Mapping
 
 from nomad_exporter.base.text import printable
-from nomad_exporter.cluster.jobs.read.session import is_denied
-from nomad_exporter.cluster.jobs.report.deployment import DeploymentAnswer
-from nomad_exporter.cluster.jobs.report.entries import SelectionReason
-from nomad_exporter.cluster.jobs.report.selection import ALL_NAMESPACES, JobSelection
+from nomad_exporter.jobs.read.session import is_denied
+from nomad_exporter.jobs.report.deployment import DeploymentAnswer
+from nomad_exporter.jobs.report.entries import SelectionReason
+from nomad_exporter.jobs.report.selection import ALL_NAMESPACES, JobSelection
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.output.reports.report import CheckState, Report

@@ -6,7 +6,7 @@ A check must not say yes only because the poll that would have shown a fault has
 from __future__ import annotations
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cluster.jobs.read.session import is_token_at_fault
+from nomad_exporter.jobs.read.session import is_token_at_fault
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources.source import A, AgentSource

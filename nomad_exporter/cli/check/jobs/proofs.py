@@ -23,16 +23,16 @@ from nomad_exporter.cli.check.jobs.election import Asker, BlindSpot, read_blind_
 from nomad_exporter.cli.check.jobs.lost_polls import is_not_allowed
 from nomad_exporter.cli.check.jobs.reads import job_options
 from nomad_exporter.cli.check.jobs.regions import RegionAccess
-from nomad_exporter.cluster.jobs.read.endpoints.client_reports import (
+from nomad_exporter.jobs.read.endpoints.client_reports import (
     ClientReport,
     reports_of_jobs,
     reports_of_nodes,
     reports_with_tasks,
 )
-from nomad_exporter.cluster.jobs.read.session import JobRequest, is_token_at_fault
-from nomad_exporter.cluster.jobs.report.doubt import Doubt, UnprovenClient
-from nomad_exporter.cluster.jobs.report.selection import JobSelection
-from nomad_exporter.cluster.nodes.read.node import Node
+from nomad_exporter.jobs.read.session import JobRequest, is_token_at_fault
+from nomad_exporter.jobs.report.doubt import Doubt, UnprovenClient
+from nomad_exporter.jobs.report.selection import JobSelection
+from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf

@@ -11,18 +11,18 @@ from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.regions import RegionAccess, is_server
-from nomad_exporter.cluster.jobs.checks.source import Checks
-from nomad_exporter.cluster.jobs.read.endpoints.copies import region_request
-from nomad_exporter.cluster.jobs.read.endpoints.job_list import ListedJob
-from nomad_exporter.cluster.jobs.read.model import Job, JobKind, Jobs
-from nomad_exporter.cluster.jobs.read.options import JobOptions
-from nomad_exporter.cluster.jobs.read.session import JobSession, is_token_at_fault
-from nomad_exporter.cluster.jobs.read.source import read_jobs
-from nomad_exporter.cluster.jobs.report.doubt import NO_DOUBT, Doubt
-from nomad_exporter.cluster.jobs.report.selection import JobSelection
-from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
-from nomad_exporter.cluster.nodes.read.history_source import read_nodes
-from nomad_exporter.cluster.nodes.read.source import read_node_list
+from nomad_exporter.jobs.checks.source import Checks
+from nomad_exporter.jobs.read.endpoints.copies import region_request
+from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.jobs.read.model import Job, JobKind, Jobs
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.read.session import JobSession, is_token_at_fault
+from nomad_exporter.jobs.read.source import read_jobs
+from nomad_exporter.jobs.report.doubt import NO_DOUBT, Doubt
+from nomad_exporter.jobs.report.selection import JobSelection
+from nomad_exporter.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.nodes.read.history_source import read_nodes
+from nomad_exporter.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.parallel import ParallelRequests

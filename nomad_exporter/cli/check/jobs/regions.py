@@ -15,8 +15,8 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import format_list
 from nomad_exporter.cli.check.clusters import group_by_cluster, guess_region
 from nomad_exporter.cli.check.failures import NO_TIME_REMEDY, is_lack_of_time
-from nomad_exporter.cluster.discovery.trust import Seed
-from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap
+from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Agent, RegionKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role

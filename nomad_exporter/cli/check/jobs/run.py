@@ -17,19 +17,19 @@ from nomad_exporter.cli.check.jobs.regions import RegionAccess, is_server
 from nomad_exporter.cli.check.polls import GRACE_SECONDS
 from nomad_exporter.cli.check.selection import Selection
 from nomad_exporter.cli.check.threads import run_until
-from nomad_exporter.cluster.jobs.judge.all_jobs import judge_jobs
-from nomad_exporter.cluster.jobs.judge.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap
-from nomad_exporter.cluster.jobs.judge.verdict import LASTING_KINDS
-from nomad_exporter.cluster.jobs.read.model import JobKey, Obstacle
-from nomad_exporter.cluster.jobs.report.answer import JobsReport, report_jobs
-from nomad_exporter.cluster.jobs.report.doubt import explain_jobs
-from nomad_exporter.cluster.jobs.report.selection import JobSelection
-from nomad_exporter.cluster.regions.skew import find_skew
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap
+from nomad_exporter.jobs.judge.verdict import LASTING_KINDS
+from nomad_exporter.jobs.read.model import JobKey, Obstacle
+from nomad_exporter.jobs.report.answer import JobsReport, report_jobs
+from nomad_exporter.jobs.report.doubt import explain_jobs
+from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Agent, RegionKey
 from nomad_exporter.nomad.client.credentials import Warn
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import RUN_INIT
 from nomad_exporter.output.reports.remedy import NO_REMEDY, Remedy
+from nomad_exporter.regions.skew import find_skew
 
 JUDGING_SHARE = 0.05
 """The share of an attempt's time that is kept for judging the jobs, of which there can be thousands."""

@@ -21,9 +21,9 @@ from nomad_exporter.cli.check.output import Output
 from nomad_exporter.cli.check.selection import Selection
 from nomad_exporter.cli.check.wait import ask
 from nomad_exporter.cli.errors import print_line
-from nomad_exporter.cluster.jobs.report.output import format_jobs_json, format_jobs_lines
-from nomad_exporter.cluster.jobs.report.selection import JobSelection
 from nomad_exporter.config.model import Config
+from nomad_exporter.jobs.report.output import format_jobs_json, format_jobs_lines
+from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
@@ -80,7 +80,7 @@ class Starter:
     def check_drain(self, client: str, region: str) -> int:
         """Ask whether the services on a ``client`` have a place elsewhere. An empty ``region`` selects all regions."""
         from nomad_exporter.cli.check.jobs.drain import DrainCheck
-        from nomad_exporter.cluster.drain.output import format_drain_json, format_drain_lines
+        from nomad_exporter.drain.output import format_drain_json, format_drain_lines
 
         finder = RegionFinder(self._selection, self._config.poll.timeout, self._connect, clock.now, self._warn)
         check = DrainCheck(

@@ -14,10 +14,10 @@ from nomad_exporter.cli.check.jobs.client_health import ClientPoller
 from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.run import JobsCheck
 from nomad_exporter.cli.check.selection import Selection
-from nomad_exporter.cluster.discovery.trust import Seed
-from nomad_exporter.cluster.jobs.report.answer import JobsReport
-from nomad_exporter.cluster.jobs.report.selection import select_jobs
 from nomad_exporter.config.checks import ChecksConfig
+from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.jobs.report.answer import JobsReport
+from nomad_exporter.jobs.report.selection import select_jobs
 from nomad_exporter.nomad.agent import Address, Agent, Credentials
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure

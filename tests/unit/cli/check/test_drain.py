@@ -7,7 +7,7 @@ import pytest
 from nomad_exporter.cli.check.jobs.drain import DrainCheck
 from nomad_exporter.cli.check.jobs.finder import RegionFinder
 from nomad_exporter.cli.check.selection import Selection
-from nomad_exporter.cluster.drain.read.layout import BUSY_JOBS_LIMIT
+from nomad_exporter.drain.read.layout import BUSY_JOBS_LIMIT
 from nomad_exporter.nomad.reply import Reply
 from nomad_sim.api.routes import NomadApi
 from tests.support.drain_layouts import Cluster

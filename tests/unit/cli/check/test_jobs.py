@@ -8,8 +8,8 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.cli.check.jobs.regions import MAX_CLIENTS, choose_candidates
-from nomad_exporter.cluster.discovery.trust import Seed
-from nomad_exporter.cluster.jobs.report.output import format_jobs_json, format_jobs_lines
+from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.jobs.report.output import format_jobs_json, format_jobs_lines
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.reply import Reply
@@ -178,7 +178,7 @@ def put_services(nomad: Nomad, count: int) -> None:
 
 
 def test_reads_go_on_until_every_job_is_read(nomad: Nomad, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nomad_exporter.cluster.jobs.read.session.MAX_SINGLE_REQUESTS", 10)
+    monkeypatch.setattr("nomad_exporter.jobs.read.session.MAX_SINGLE_REQUESTS", 10)
     put_services(nomad, 34)
 
     assert nomad.ask(S1).answer.message.startswith("35 of 35 jobs ok")

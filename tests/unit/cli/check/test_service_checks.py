@@ -7,10 +7,10 @@ import pytest
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.reads import JobsRead
-from nomad_exporter.cluster.jobs.checks.nomad import MAX_REQUESTS
-from nomad_exporter.cluster.jobs.read.model import Jobs
-from nomad_exporter.cluster.jobs.read.options import JobOptions
 from nomad_exporter.config.checks import ChecksConfig
+from nomad_exporter.jobs.checks.nomad import MAX_REQUESTS
+from nomad_exporter.jobs.read.model import Jobs
+from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.nomad.reply import Reply

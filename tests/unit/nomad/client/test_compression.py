@@ -11,8 +11,8 @@ import zlib
 import pytest
 
 from nomad_exporter.agents.poller import take_reading
-from nomad_exporter.cluster.nodes.read.source import NODE_LIST, read_node_list
-from nomad_exporter.cluster.nodes.subject import NODES
+from nomad_exporter.nodes.read.source import NODE_LIST, read_node_list
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import KIB

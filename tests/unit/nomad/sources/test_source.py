@@ -11,12 +11,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from nomad_exporter.cluster.jobs.checks.options import CheckOptions
-from nomad_exporter.cluster.jobs.checks.source import read_checks
-from nomad_exporter.cluster.jobs.read.source import JobOptions, read_jobs
-from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
-from nomad_exporter.cluster.nodes.read.history_source import read_nodes
-from nomad_exporter.cluster.nodes.subject import NODES
+from nomad_exporter.jobs.checks.options import CheckOptions
+from nomad_exporter.jobs.checks.source import read_checks
+from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.jobs.subject import CHECKS, JOBS
+from nomad_exporter.nodes.read.history_source import read_nodes
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Autopilot, Check, Health, HealthAnswer, Members, Role
 from nomad_exporter.nomad.session import Read, Session

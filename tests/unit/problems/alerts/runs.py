@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cluster.nodes.judge.all_nodes import judge_nodes
-from nomad_exporter.cluster.nodes.read.model import Nodes
+from nomad_exporter.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.alerts.context import Context

@@ -7,8 +7,8 @@ from msgspec import structs
 
 from nomad_exporter.agents.failover import FAILOVER_SECONDS, Failover, Tenure
 from nomad_exporter.agents.judge.reasons import VerdictReason
-from nomad_exporter.cluster.jobs.read.model import DeploymentStatus
-from nomad_exporter.cluster.nodes.read.node import Drain
+from nomad_exporter.jobs.read.model import DeploymentStatus
+from nomad_exporter.nodes.read.node import Drain
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH

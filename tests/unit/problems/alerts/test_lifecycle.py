@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.cluster.nodes.read.node import Node
+from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.problems.alerts.lifecycle import ENDED_SECONDS, SETTLE_SECONDS
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.cluster.jobs.judge.region import GapReason, RegionJobs, waiting_gap
+from nomad_exporter.jobs.judge.region import GapReason, RegionJobs, waiting_gap
 from nomad_exporter.problems.alerts.symptoms import list_symptoms
 from nomad_exporter.problems.alerts.table import ALERTS, JOB_ALERTS
 from nomad_exporter.problems.kinds import REBOOT, Kind

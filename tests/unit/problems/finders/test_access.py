@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
-from nomad_exporter.cluster.jobs.subject import JOBS
-from nomad_exporter.cluster.regions.reader import Receipt
+from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.nomad.token_validity import Validity
 from nomad_exporter.problems.finders.access import RENEW_IN_NOMAD_JOB
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
+from nomad_exporter.regions.reader import Receipt
 from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead, reading
 from tests.support.situations import problems_of
 

@@ -9,10 +9,10 @@ import pytest
 from nomad_exporter.agents.judge.all_agents import judge_agents
 from nomad_exporter.agents.judge.cluster import cluster_states
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cluster.discovery.cluster import Discovery, Region
-from nomad_exporter.cluster.discovery.inventory import Inventory
-from nomad_exporter.cluster.discovery.trust import Seed
-from nomad_exporter.cluster.jobs.judge.region import GapReason
+from nomad_exporter.discovery.cluster import Discovery, Region
+from nomad_exporter.discovery.inventory import Inventory
+from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import SELF

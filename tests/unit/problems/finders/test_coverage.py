@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.agents.judge.quorum.remedies import MONITOR_WHOLE_CLUSTER
-from nomad_exporter.cluster.discovery.cluster import Discovery
-from nomad_exporter.cluster.discovery.trust import Seed
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.problems.kinds import Kind
 from tests.support.fleets import AT, agent, client, cluster, gossip, leaderless, polled_server, raft, safe, self_answer
 from tests.support.node_lists import REGION, judged, node

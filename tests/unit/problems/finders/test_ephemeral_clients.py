@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.cluster.nodes.judge.ephemeral import EphemeralNodes
+from nomad_exporter.nodes.judge.ephemeral import EphemeralNodes
 from nomad_exporter.problems.kinds import Kind
 from tests.support.fleets import client, cluster, dead
 from tests.support.node_lists import REGION, down, judged, node, with_docker_down

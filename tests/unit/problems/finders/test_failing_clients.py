@@ -4,11 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from nomad_exporter.cluster.jobs.judge.clients import LONG_WAIT
-from nomad_exporter.cluster.jobs.read.client_symptoms import FAILURE_SECONDS, RETRY_SECONDS
-from nomad_exporter.cluster.nodes.judge.drivers import MEMORY_SECONDS
-from nomad_exporter.cluster.nodes.read.node import Driver
-from nomad_exporter.cluster.nodes.subject import NODES
+from nomad_exporter.jobs.judge.clients import LONG_WAIT
+from nomad_exporter.jobs.read.client_symptoms import FAILURE_SECONDS, RETRY_SECONDS
+from nomad_exporter.nodes.judge.drivers import MEMORY_SECONDS
+from nomad_exporter.nodes.read.node import Driver
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.problems.finders.nodes import GONE_DRIVER_SECONDS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.region_timelines import next_timelines
@@ -81,7 +81,7 @@ def test_jobs_that_fail_on_different_clients_blame_neither():
 
 
 def test_job_whose_tasks_are_too_many_to_read_shows_no_hang(monkeypatch):
-    monkeypatch.setattr("nomad_exporter.cluster.jobs.read.endpoints.allocations.DETAILED_LIMIT", 0)
+    monkeypatch.setattr("nomad_exporter.jobs.read.endpoints.allocations.DETAILED_LIMIT", 0)
 
     assert on_one_client("docker-hung-bridge", "docker-hung-bridge").causes() == {}
 

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.cluster.jobs.judge.one_job import judge_job
-from nomad_exporter.cluster.jobs.judge.region import GapReason
-from nomad_exporter.cluster.jobs.read.model import Capability, DeploymentStatus, Ending, Outcome
-from nomad_exporter.cluster.jobs.read.troubles import Phase
+from nomad_exporter.jobs.judge.one_job import judge_job
+from nomad_exporter.jobs.judge.region import GapReason
+from nomad_exporter.jobs.read.model import Capability, DeploymentStatus, Ending, Outcome
+from nomad_exporter.jobs.read.troubles import Phase
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.problems.finders.all_problems import find_problems

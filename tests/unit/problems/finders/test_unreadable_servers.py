@@ -11,9 +11,9 @@ from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.metrics.clusters import CLUSTERS
 from nomad_exporter.agents.snapshot import Reading
-from nomad_exporter.cluster.discovery.cluster import Discovery, Region
-from nomad_exporter.cluster.discovery.inventory import Inventory
-from nomad_exporter.cluster.discovery.trust import Seed
+from nomad_exporter.discovery.cluster import Discovery, Region
+from nomad_exporter.discovery.inventory import Inventory
+from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF

@@ -1,6 +1,6 @@
 """Hand-made problems, and a record that a test feeds with them step by step."""
 
-from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from nomad_exporter.cli import entry
-from nomad_exporter.cluster.discovery import retention
+from nomad_exporter.discovery import retention
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.sources import SELF, Reply
 from tests.support import discovery

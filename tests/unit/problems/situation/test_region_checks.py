@@ -8,14 +8,14 @@ from nomad_exporter.agents.metrics.render import render_agent
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
 from nomad_exporter.app.job_subjects import job_subjects
-from nomad_exporter.cluster.jobs.read.model import Jobs
-from nomad_exporter.cluster.jobs.subject import CHECKS, JOBS
-from nomad_exporter.cluster.regions.render import region_sections, render_listing
-from nomad_exporter.cluster.regions.store import RegionStore
+from nomad_exporter.jobs.read.model import Jobs
+from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.problems.situation.region_checks import region_checks
 from nomad_exporter.problems.situation.region_jobs import region_jobs
+from nomad_exporter.regions.render import region_sections, render_listing
+from nomad_exporter.regions.store import RegionStore
 from tests.support.answers import REFUSED
 from tests.support.check_server import CheckServer
 from tests.support.pages import recorded

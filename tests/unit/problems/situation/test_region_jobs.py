@@ -7,10 +7,10 @@ import pytest
 from nomad_exporter.agents.metrics.render import render_agent
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
-from nomad_exporter.cluster.jobs.judge.region import SWITCHED_OFF
-from nomad_exporter.cluster.jobs.read.model import Jobs, Obstacle
-from nomad_exporter.cluster.jobs.read.obstacles import OBSTACLES
-from nomad_exporter.cluster.jobs.subject import JOBS
+from nomad_exporter.jobs.judge.region import SWITCHED_OFF
+from nomad_exporter.jobs.read.model import Jobs, Obstacle
+from nomad_exporter.jobs.read.obstacles import OBSTACLES
+from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nomad.agent import Address, Agent, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.cluster.jobs.read.model import JobKey
+from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem
 from nomad_exporter.problems.record.ended import EndedProblem

@@ -6,10 +6,10 @@ import re
 
 import pytest
 
-from nomad_exporter.cluster.jobs.judge.one_job import judge_job
-from nomad_exporter.cluster.jobs.judge.region import GapReason, RegionJobs
-from nomad_exporter.cluster.jobs.judge.states import JOB_STATES, Condition
-from nomad_exporter.cluster.jobs.read.model import Ending, Outcome
+from nomad_exporter.jobs.judge.one_job import judge_job
+from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
+from nomad_exporter.jobs.judge.states import JOB_STATES, Condition
+from nomad_exporter.jobs.read.model import Ending, Outcome
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.problems.situation.statuses import BY_JOB_STATE
 from tests.support.html_pages import text_of

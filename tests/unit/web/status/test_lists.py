@@ -8,7 +8,7 @@ from urllib.parse import quote
 import pytest
 from msgspec.structs import replace
 
-from nomad_exporter.cluster.jobs.judge.region import GapReason
+from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import SOURCES
 from nomad_exporter.web.routes import build_routes

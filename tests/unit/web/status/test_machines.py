@@ -8,8 +8,8 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.agents.judge.tone import Tone
-from nomad_exporter.cluster.jobs.judge.region import GapReason
-from nomad_exporter.cluster.nodes.read.node import Drain
+from nomad_exporter.jobs.judge.region import GapReason
+from nomad_exporter.nodes.read.node import Drain
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.web.status.machine_page import build_machine_page

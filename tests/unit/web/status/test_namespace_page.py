@@ -6,8 +6,8 @@ from html import unescape
 
 import pytest
 
-from nomad_exporter.cluster.jobs.events import JobChange, about_job
-from nomad_exporter.cluster.jobs.judge.region import GapReason
+from nomad_exporter.jobs.events import JobChange, about_job
+from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.output.events.event import DatedEvent, Event
 from nomad_exporter.problems.record.ended import EndedProblem
 from nomad_exporter.problems.record.record import Record

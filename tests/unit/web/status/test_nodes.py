@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.cluster.nodes.read.node import Drain
-from nomad_exporter.cluster.nodes.subject import NODES
+from nomad_exporter.nodes.read.node import Drain
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.failures import FailureReason, failure_remedy
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.web.site import Site

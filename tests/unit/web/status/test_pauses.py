@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.agents.judge.tone import Tone
-from nomad_exporter.cluster.jobs.judge.region import GapReason
+from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.record.record import first_record, next_step
 from nomad_exporter.web.status.overview import build_overview

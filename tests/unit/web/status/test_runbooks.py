@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.agents.judge.reasons import VerdictReason
-from nomad_exporter.cluster.jobs.read.model import SilentAllocations
+from nomad_exporter.jobs.read.model import SilentAllocations
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem
 from nomad_exporter.problems.traits import NEVER

@@ -1,9 +1,0 @@
-"""The source under which the stores keep the nodes of a region and their judgement."""
-
-from __future__ import annotations
-
-from nomad_exporter.cluster.nodes.judge.verdict import JudgedNodes
-from nomad_exporter.cluster.nodes.read.model import Nodes
-from nomad_exporter.cluster.regions.subject import RegionSource
-
-NODES: RegionSource[Nodes, JudgedNodes] = RegionSource(name="nodes", permission="node:read")

@@ -1,0 +1,113 @@
+"""Judges a job by its runs: by what hinders the active runs, and by how the last runs have ended."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+
+from nomad_exporter.base.text import format_count
+from nomad_exporter.jobs.judge.batch import (
+    OUTCOMES,
+    diagnose_ending,
+    find_failing_task,
+    find_hindrance,
+    mention_queue,
+)
+from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
+from nomad_exporter.jobs.judge.states import JobState
+from nomad_exporter.jobs.judge.texts import format_time
+from nomad_exporter.jobs.judge.troubles import mention_new_version, next_change
+from nomad_exporter.jobs.judge.verdict import JobVerdict
+from nomad_exporter.jobs.read.model import Ending, Job, Outcome, Runs
+
+
+def judge_parameterized(job: Job, runs: Runs, now: float) -> JobVerdict:
+    """Judge a parameterized job that is not stopped."""
+    verdict = judge_active_runs(job, runs, now)
+    if verdict is None and runs.is_failing:
+        verdict = judge_last_result(job, runs)
+    if verdict is None:
+        # Only a few of the active runs are read, so the number of their queued allocations would say nothing.
+        diagnosis = Diagnosis(JobState.PARAMETERIZED, describe_last_result(runs)).adding(_mention_active(runs))
+        verdict = build_verdict(job, diagnosis, "parameterized")
+    return replace(verdict, valid_until=next_change(job, now))
+
+
+def judge_active_runs(job: Job, runs: Runs, now: float) -> JobVerdict | None:
+    """Return the verdict about a job whose active runs cannot work, or None if nothing hinders them.
+
+    The caller must set the time until which the verdict is valid.
+    """
+    if not runs.active:
+        return None
+    finding = f"{format_count(runs.active, 'run')} waiting"
+    diagnosis = find_hindrance(job)
+    # A job whose runs fail one after another must not alternate between the failure and the loop of its next run.
+    if diagnosis is None and not runs.is_failing:
+        finding = _mention_active(runs)
+        diagnosis = find_failing_task(job, now)
+    if diagnosis is None:
+        return None
+    diagnosis = diagnosis.adding(mention_new_version(job, diagnosis.trouble), mention_failure(runs))
+    return build_verdict(job, diagnosis._replace(old_run=_find_hindered_old_run(job, now)), finding)
+
+
+def _find_hindered_old_run(job: Job, now: float) -> str:
+    """Return the ID of the oldest run that cannot work and lacks the newest version. Empty if there is none."""
+    for run in job.old_runs:
+        if find_hindrance(run) or find_failing_task(run, now):
+            return run.key.id
+    return ""
+
+
+def judge_last_result(job: Job, runs: Runs, about_schedule: str = "") -> JobVerdict:
+    """Return the verdict to which the ended runs lead."""
+    result = _last_result(runs)
+    diagnosis = diagnose_ending(result[1]) if result else Diagnosis(JobState.SCHEDULED)
+    diagnosis = diagnosis.adding(
+        mention_new_version(job, diagnosis.trouble),
+        _mention_last_success(runs),
+        _mention_active(runs),
+        mention_queue(job),
+        about_schedule,
+    )
+    return build_verdict(job, diagnosis, describe_last_result(runs))
+
+
+def describe_last_result(runs: Runs) -> str:
+    """Return a fragment such as ``the run of 2026-03-29 01:30 UTC failed``."""
+    result = _last_result(runs)
+    if result is None:
+        return "no result of a run is known"
+    launch, ending = result
+    return f"the run of {format_time(launch)} {OUTCOMES[ending.outcome].of_run}"
+
+
+def mention_failure(runs: Runs) -> str:
+    """Say which run was unsuccessful. Return an empty text if a later run has succeeded."""
+    return describe_last_result(runs) if runs.is_failing else ""
+
+
+def _last_result(runs: Runs) -> tuple[float, Ending] | None:
+    """Return the launch and the ending of the run that decides the state. Only a success ends a failure."""
+    if runs.last_failure is not None and runs.is_failing:
+        return runs.last_failure, runs.failure
+    if runs.last_unclear is not None and runs.last_unclear > (runs.last_success or -math.inf):
+        return runs.last_unclear, Ending(Outcome.UNCLEAR)
+    if runs.last_success is not None:
+        return runs.last_success, Ending(Outcome.SUCCESS)
+    return None
+
+
+def _mention_last_success(runs: Runs) -> str:
+    """Say when the job last succeeded, unless the last result says so already or there is no result."""
+    result = _last_result(runs)
+    if result is None or result[1].outcome is Outcome.SUCCESS:
+        return ""
+    if runs.last_success is None:
+        return "no successful run is known"
+    return f"the last success was the run of {format_time(runs.last_success)}"
+
+
+def _mention_active(runs: Runs) -> str:
+    return f"{format_count(runs.active, 'run')} active" if runs.active else ""
