@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
+from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.events import (
     JobChange,
     about_job,
@@ -19,9 +20,9 @@ from nomad_exporter.jobs.events import (
 )
 from nomad_exporter.jobs.judge.check_gaps import find_unknown_checks
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
-from nomad_exporter.jobs.judge.states import Condition, JobState
-from nomad_exporter.jobs.judge.verdict import IDLE_STATES, JobVerdict, JudgedJob, JudgedJobs
+from nomad_exporter.jobs.judge.verdict import JobVerdict, JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Job, JobKey, JobKind
+from nomad_exporter.jobs.states import JobState
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.output.events.event import Entity, Event, EventKind
@@ -32,7 +33,7 @@ _PROBLEMS: Mapping[Condition, EventKind] = {
     Condition.FAULTY: JobChange.FAULTY,
 }
 
-_NO_RECOVERY = IDLE_STATES | {JobState.ENDED}
+_NO_RECOVERY = {state for state in JobState if state.row.is_idle} | {JobState.ENDED}
 """The states that end a problem without showing that the job works."""
 
 _DEPLOYMENT_CHANGES: Mapping[DeploymentStatus, EventKind] = {

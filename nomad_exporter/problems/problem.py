@@ -11,9 +11,9 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, truncate
 from nomad_exporter.drain.room.subject import Room
 from nomad_exporter.jobs.judge.region import RegionJobs
-from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import JobKey, Meta
+from nomad_exporter.jobs.states import JobState
 from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason

@@ -7,7 +7,7 @@ fault and through a time without a leader, and because a muted job has none.
 
 from __future__ import annotations
 
-from nomad_exporter.jobs.judge.states import RUNS_NOWHERE
+from nomad_exporter.jobs.conditions import RUNS_NOWHERE
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.queries import CLUSTER, JOB, WHOLE_RANGE, Parts, missing, one_of, single, with_label
 from tools.dashboards.shared import jobs, needs

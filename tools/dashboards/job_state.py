@@ -5,8 +5,9 @@ from __future__ import annotations
 from grafana_foundation_sdk.builders.stat import Panel as Stat
 from grafana_foundation_sdk.models import units
 
-from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.read.model import DeploymentStatus
+from nomad_exporter.jobs.states import JobState
 from nomad_exporter.problems.kinds import Kind
 from tools.dashboards.board import Row
 from tools.dashboards.job_downtime import DOWNTIME

@@ -14,7 +14,7 @@ from nomad_exporter.cli import entry
 from nomad_exporter.config.intervals import LONG_INTERVALS
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
 from nomad_exporter.jobs.judge.causes import CAUSES
-from nomad_exporter.jobs.judge.states import JOB_STATES
+from nomad_exporter.jobs.states import JobState
 from nomad_exporter.nomad.failures import FAILURE_REASONS
 from nomad_exporter.output.metrics.family import Family
 from nomad_exporter.output.metrics.formats import Format, encode
@@ -184,7 +184,7 @@ def _explain(meaning: str, remedy: str) -> str:
 
 def job_states() -> str:
     """Return a table of the states of jobs."""
-    rows = [(f"`{state}`", code_list(row.conditions), mark_code(row.meaning)) for state, row in JOB_STATES.items()]
+    rows = [(f"`{state}`", code_list(state.row.conditions), mark_code(state.row.meaning)) for state in JobState]
     return format_table(("State", "Condition", "Meaning"), rows)
 
 

@@ -7,14 +7,15 @@ from collections.abc import Mapping
 from dataclasses import fields, replace
 from typing import NamedTuple
 
+from nomad_exporter.jobs.conditions import RUNS_NOWHERE, Condition
 from nomad_exporter.jobs.judge.awaited_checks import await_checks, await_first_checks
 from nomad_exporter.jobs.judge.one_job import in_doubt, judge_job
 from nomad_exporter.jobs.judge.patience import has_stayed_down
 from nomad_exporter.jobs.judge.patterns import is_selected, named_jobs
-from nomad_exporter.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs, severity_rank, tally_jobs, tally_namespaces
 from nomad_exporter.jobs.read.check_results import NO_CHECKS, JobChecks, Provider
 from nomad_exporter.jobs.read.model import JobKey, Jobs
+from nomad_exporter.jobs.states import JobState
 
 
 class _Patterns(NamedTuple):

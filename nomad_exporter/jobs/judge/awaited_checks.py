@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections.abc import Container
 from dataclasses import replace
 
+from nomad_exporter.jobs.conditions import RUNS_NOWHERE
 from nomad_exporter.jobs.judge.one_job import judge_job
-from nomad_exporter.jobs.judge.states import RUNS_NOWHERE, JobState
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.check_results import GroupChecks, JobChecks, Provider
 from nomad_exporter.jobs.read.model import Job
+from nomad_exporter.jobs.states import JobState
 
 AWAIT_SECONDS = 45.0
 """For how long results are awaited. If they do not come, the allocations have no monitored checks."""

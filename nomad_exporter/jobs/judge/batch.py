@@ -8,7 +8,6 @@ from typing import NamedTuple
 from nomad_exporter.base.text import format_count
 from nomad_exporter.jobs.judge.causes import CAUSES, describe_trouble
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
-from nomad_exporter.jobs.judge.states import RETRY_SEQUEL, JobState
 from nomad_exporter.jobs.judge.texts import describe_disconnected, describe_queued, join_fragments
 from nomad_exporter.jobs.judge.troubles import (
     OUTSIDE_WAITS,
@@ -24,6 +23,7 @@ from nomad_exporter.jobs.judge.troubles import (
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Ending, Job, Outcome
 from nomad_exporter.jobs.read.troubles import Cause, Trouble
+from nomad_exporter.jobs.states import RETRY_SEQUEL, JobState
 
 
 class OutcomeRow(NamedTuple):

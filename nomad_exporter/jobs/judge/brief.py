@@ -6,36 +6,25 @@ run, restart or replacement of a job that keeps failing.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import replace
 
 from nomad_exporter.jobs.judge.causes import CAUSES, WhereToLook, describe_cause, describe_trouble
 from nomad_exporter.jobs.judge.deployments import describe_deployment
-from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.texts import join_fragments, split_fragments
 from nomad_exporter.jobs.judge.troubles import RESTART_DELAYED, mention_new_version
 from nomad_exporter.jobs.judge.verdict import JobVerdict, JudgedJob
 from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus
 from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, Cause, Trouble
+from nomad_exporter.jobs.states import JobState
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
-
-_FINDINGS_OF_RUNS: Mapping[JobState, str] = {
-    JobState.FAILED: "a run has failed, and no later run has succeeded",
-    JobState.INTERRUPTED: "a run was interrupted, and no later run has succeeded",
-    JobState.UNPLACEABLE: "a run gets no allocation",
-    JobState.DISCONNECTED: "a run is on a disconnected client",
-    JobState.CRASH_LOOPING: "an active run keeps failing",
-    JobState.NOT_STARTING: "an active run does not start",
-}
-"""The finding about a periodic or parameterized job, without the times and the number of its runs."""
 
 
 def tell_briefly(judged: JudgedJob) -> str:
     """Return a text such as ``task app ran out of memory (crash loop). 0 of 1 running steadily.``."""
     verdict = judged.verdict
-    if judged.job.runs and verdict.state in _FINDINGS_OF_RUNS:
-        finding = _FINDINGS_OF_RUNS[verdict.state]
-        rest = join_fragments(finding, mention_new_version(judged.job, verdict.trouble))
+    of_runs = verdict.state.row.of_runs
+    if judged.job.runs and of_runs:
+        rest = join_fragments(of_runs, mention_new_version(judged.job, verdict.trouble))
         return _cause_first(_name_cause_of_runs(judged), verdict, rest)
     fragments = [_shorten(each, judged.job.deployment) for each in split_fragments(verdict.explanation)]
     cause = _name_cause(verdict.trouble) or next(filter(None, fragments), "")

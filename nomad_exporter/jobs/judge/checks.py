@@ -7,21 +7,19 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count, printable, truncate
+from nomad_exporter.jobs.conditions import RUNS_NOWHERE, Condition
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
-from nomad_exporter.jobs.judge.states import JOB_STATES, RUNS_NOWHERE, Condition, JobState
 from nomad_exporter.jobs.judge.texts import join_fragments, name_groups
-from nomad_exporter.jobs.judge.verdict import IDLE_STATES, JobVerdict
+from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.check_results import FailingCheck, GroupChecks, JobChecks, Provider
 from nomad_exporter.jobs.read.model import Group, Job
 from nomad_exporter.jobs.read.troubles import Cause, Phase, Trouble
+from nomad_exporter.jobs.states import JobState
 
 MAX_NAME_LENGTH = 100
 """The maximum length of the name of a service or a check in a message."""
 
 _CAUSES: Mapping[Provider, Cause] = {Provider.NOMAD: Cause.NOMAD_CHECK, Provider.CONSUL: Cause.CONSUL_CHECK}
-
-_STATES_THAT_EXPLAIN = frozenset({JobState.DEPLOYMENT_FAILED, JobState.DEPLOYMENT_STUCK, JobState.UNHEALTHY})
-"""The states that say why checks fail, and so say more than ``CHECKS_FAILING``."""
 
 _START_ADVICE = "If this lasts, read the output of the checks, and then the log of the task."
 
@@ -57,7 +55,7 @@ def with_checks(verdict: JobVerdict, job: Job, checks: JobChecks) -> JobVerdict:
 
     Checks decide the state only if they make the condition worse. Unknown results change only the message.
     """
-    if not checks.groups or verdict.state in IDLE_STATES:
+    if not checks.groups or verdict.state.row.is_idle:
         return verdict
     verdict = _with_starts(verdict, job, checks)
     unknown = _mention_unknown(checks)
@@ -87,7 +85,7 @@ def _with_starts(verdict: JobVerdict, job: Job, checks: JobChecks) -> JobVerdict
         return verdict
     symptom = f"no allocation{name_groups(job, silent)} passes its checks yet"
     explanation = join_fragments(symptom, verdict.explanation)
-    if Condition.STARTING in JOB_STATES[verdict.state].conditions:
+    if Condition.STARTING in verdict.state.row.conditions:
         return replace(verdict, condition=Condition.STARTING, explanation=explanation)
     diagnosis = Diagnosis(
         JobState.STARTING, explanation, Trouble(cause=Cause.UNKNOWN, group=silent[0].name), _START_ADVICE
@@ -122,7 +120,7 @@ def _pair_groups(job: Job, checks: JobChecks) -> list[tuple[Group, GroupChecks]]
 
 
 def _worsened(verdict: JobVerdict, job: Job, fault: _GroupFault) -> JobVerdict:
-    if verdict.state in _STATES_THAT_EXPLAIN:
+    if verdict.state.row.is_broken_deployment:  # That says why the checks fail, so it says more than CHECKS_FAILING.
         return replace(verdict, condition=fault.condition)
     trouble = Trouble(
         cause=_CAUSES[fault.oldest.provider],

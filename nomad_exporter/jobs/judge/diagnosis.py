@@ -5,12 +5,13 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
+from nomad_exporter.jobs.conditions import BROKEN, Condition
 from nomad_exporter.jobs.judge.remedy import JobRemedy, advice_for, retry_for, with_retry
-from nomad_exporter.jobs.judge.states import BROKEN, JOB_STATES, Condition, JobState
 from nomad_exporter.jobs.judge.texts import join_fragments
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Job, JobKey
 from nomad_exporter.jobs.read.troubles import Cause, Trouble
+from nomad_exporter.jobs.states import JobState
 
 _UNKNOWN_TROUBLE = Trouble(cause=Cause.UNKNOWN, group="")
 
@@ -48,7 +49,7 @@ def build_verdict(
     Without a ``condition``, the verdict has the mildest condition of its state.
     """
     state = diagnosis.state
-    condition = condition or JOB_STATES[state].conditions[-1]
+    condition = condition or state.row.conditions[-1]
     retry = retry_for(job, state)
     advice = with_retry(diagnosis.advice, retry) or advice_for(state, diagnosis.trouble, retry)
     if state is JobState.UNREAD and job.is_read_job_denied:

@@ -9,11 +9,11 @@ from nomad_exporter.jobs.judge.periodic import judge_periodic
 from nomad_exporter.jobs.judge.runs import judge_parameterized
 from nomad_exporter.jobs.judge.services import judge_service
 from nomad_exporter.jobs.judge.silent_clients import with_silent_clients
-from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.verdict import LASTING_KINDS, JobVerdict
 from nomad_exporter.jobs.read.check_results import NO_CHECKS, JobChecks
 from nomad_exporter.jobs.read.marks import without_old_marks
 from nomad_exporter.jobs.read.model import Job, JobKind
+from nomad_exporter.jobs.states import JobState
 
 
 def judge_job(job: Job, now: float, checks: JobChecks = NO_CHECKS) -> JobVerdict:

@@ -2,49 +2,16 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Mapping
 
-from nomad_exporter.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
+from nomad_exporter.jobs.conditions import RUNS_NOWHERE, Condition
 from nomad_exporter.jobs.judge.troubles import START_PATIENCE, crash_loops
 from nomad_exporter.jobs.judge.verdict import LASTING_KINDS, JudgedJob
 from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
-
-# Jobs are read every 30 seconds by default. Most waits are five seconds shorter than a multiple of that interval, so
-# that a read which comes slightly early still confirms the problem.
-
-SECOND_READ = 25.0
-"""The wait for a state that proves a fault. One read is not enough, because the job can change between its requests."""
-
-REPLACEMENT = 55.0
-"""The wait for a job that is down. Nomad first replaces a failed allocation after 30 seconds."""
-
-REPAIR = 265.0
-"""The seconds in which Nomad, or an autoscaler that adds a client, usually brings back a missing allocation."""
-
-SLOW_START = 565.0
-"""The wait for a job that is starting or queued. Nomad's default ``progress_deadline`` is ten minutes."""
+from nomad_exporter.jobs.states import REPAIR, REPLACEMENT, SECOND_READ, SLOW_START, JobState
 
 REPLACEMENT_START = 45.0
 """The seconds from the failure of an allocation until its first replacement should run."""
-
-_BY_STATE: Mapping[JobState, float] = {
-    JobState.GIVEN_UP: SECOND_READ,
-    JobState.MISSING_ON_NODE: SECOND_READ,
-    JobState.UNHEALTHY: SECOND_READ,
-    JobState.DEPLOYMENT_FAILED: SECOND_READ,
-    JobState.DEPLOYMENT_STUCK: SECOND_READ,
-    JobState.ROLLED_BACK: SECOND_READ,
-    JobState.FAILED: SECOND_READ,
-    JobState.INTERRUPTED: SECOND_READ,
-    JobState.OVERDUE: REPLACEMENT,
-    JobState.DISCONNECTED: REPAIR,
-    JobState.PARTLY_RUNNING: REPAIR,
-    JobState.RUN_HANGS: REPAIR,
-    JobState.STARTING: SLOW_START,
-    JobState.CRASH_LOOPING: SLOW_START,  # Only batch jobs and runs get here. Their retries may still succeed.
-}
-"""The waits that depend only on the state. A state that has no wait, such as ``replacing``, is never confirmed."""
 
 WHILE_NOT_STARTING: Mapping[Cause | None, float] = {
     Cause.TEMPLATE_WAITING: 0.0,
@@ -134,7 +101,7 @@ def _patience(judged: JudgedJob, *, is_autoscaled: bool) -> float:
         return _while_unplaceable(judged, is_autoscaled=is_autoscaled)
     if _may_catch_up(judged):
         return REPAIR
-    return _BY_STATE.get(verdict.state, math.inf)
+    return verdict.state.row.wait
 
 
 def _may_catch_up(judged: JudgedJob) -> bool:
@@ -158,4 +125,4 @@ def _while_unplaceable(judged: JudgedJob, *, is_autoscaled: bool) -> float:
     # The job still runs, and a client may be on its way: one that reboots, or one that an autoscaler adds.
     if verdict.cause in EVICTIONS or is_autoscaled:
         return SLOW_START if verdict.condition is Condition.FAULTY else REPAIR
-    return REPLACEMENT
+    return verdict.state.row.wait

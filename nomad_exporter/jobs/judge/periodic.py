@@ -13,12 +13,12 @@ from nomad_exporter.jobs.judge.runs import (
     judge_last_result,
     mention_failure,
 )
-from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.texts import format_time, join_fragments
 from nomad_exporter.jobs.judge.troubles import next_change
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Job, JobKey, Runs
 from nomad_exporter.jobs.read.troubles import Cause, Trouble
+from nomad_exporter.jobs.states import JobState
 
 LAUNCH_GRACE = 120.0
 """The seconds by which a launch may be late. They cover an election, a stale read and clocks that differ."""

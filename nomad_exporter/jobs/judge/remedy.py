@@ -8,16 +8,10 @@ from typing import NamedTuple
 
 from nomad_exporter.jobs.judge.causes import CAUSES, WhereToLook, advice_about
 from nomad_exporter.jobs.judge.errors import retry_advice
-from nomad_exporter.jobs.judge.states import JOB_STATES, RETRY_SEQUEL, JobState, Retry
 from nomad_exporter.jobs.read.model import DeploymentStatus, Job, JobKey, JobKind
 from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, EVICTIONS, Phase, TaskError, Trouble
+from nomad_exporter.jobs.states import RETRY_SEQUEL, JobState, Retry
 from nomad_exporter.output.reports.remedy import ANY_JOB, Remedy, nomad_arguments, nomad_command
-
-_ACTIONS: Mapping[JobState, str] = {
-    JobState.AWAITING_PROMOTION: "job promote",
-    JobState.OVERDUE: "job periodic force",
-}
-"""The command that carries out the advice of a state. For any other state, the command shows more about the cause."""
 
 _RETRIES: Mapping[JobKind, Retry] = {
     JobKind.SERVICE: Retry.RESCHEDULE,
@@ -77,8 +71,8 @@ class JobRemedy(NamedTuple):
                 resume=command("deployment resume", self.deployment_id),
                 fail=command("deployment fail", self.deployment_id),
             )
-        if self.state in _ACTIONS:
-            return Remedy(advice, command(_ACTIONS[self.state], self.key.id), is_action=True)
+        if self.state.row.action:
+            return Remedy(advice, command(self.state.row.action, self.key.id), is_action=True)
         job_arguments = nomad_arguments(self.key.id, region=region, options=options) if ANY_JOB in self.advice else ""
         remedy = Remedy(advice, self._first_look(region), job_arguments=job_arguments)
         if not self.old_run:
@@ -123,7 +117,7 @@ def advice_for(state: JobState, trouble: Trouble | None, retry: Retry = Retry.RE
     """Return the advice about a cause and the step after its repair, or else the general advice of the state."""
     about_cause = _about_cause(trouble) if trouble else ""
     if trouble is None or not about_cause:
-        return with_retry(JOB_STATES[state].advice, retry)
+        return with_retry(state.row.advice, retry)
     return with_retry(f"{about_cause} {_sequel(state, trouble, retry)}".rstrip(), retry)
 
 
@@ -151,7 +145,7 @@ def _sequel(state: JobState, trouble: Trouble, retry: Retry) -> str:
     has_failed = trouble.last_failure > 0 and trouble.phase in (Phase.AWAITING_REPLACEMENT, Phase.GONE)
     if state in _SHORT_OF_ALLOCATIONS and has_failed:
         return after_outage or RETRY_SEQUEL
-    return JOB_STATES[state].sequel or after_outage
+    return state.row.sequel or after_outage
 
 
 def _after_outage(error: TaskError | None, retry: Retry) -> str:

@@ -14,11 +14,11 @@ from nomad_exporter.jobs.judge.batch import (
     mention_queue,
 )
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
-from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.texts import format_time
 from nomad_exporter.jobs.judge.troubles import mention_new_version, next_change
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Ending, Job, Outcome, Runs
+from nomad_exporter.jobs.states import JobState
 
 
 def judge_parameterized(job: Job, runs: Runs, now: float) -> JobVerdict:

@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
 from nomad_exporter.base.text import format_count, format_list, printable
+from nomad_exporter.jobs.conditions import RUNS_NOWHERE, Condition
 from nomad_exporter.jobs.judge import deployments
 from nomad_exporter.jobs.judge.causes import CAUSES, advice_about, describe_trouble
 from nomad_exporter.jobs.judge.deployments import (
@@ -22,14 +23,6 @@ from nomad_exporter.jobs.judge.deployments import (
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.jobs.judge.remedy import JobRemedy
 from nomad_exporter.jobs.judge.shortage import Shortage, has_counts, measure_shortage, wanted_groups
-from nomad_exporter.jobs.judge.states import (
-    JOB_STATES,
-    RUNS_NOWHERE,
-    SYSTEM_JOB_SEQUEL,
-    Condition,
-    JobState,
-    Retry,
-)
 from nomad_exporter.jobs.judge.texts import describe_disconnected, describe_queued, join_fragments, name_groups
 from nomad_exporter.jobs.judge.troubles import (
     OUTSIDE_WAITS,
@@ -48,6 +41,7 @@ from nomad_exporter.jobs.judge.troubles import (
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Job, JobKind
 from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
+from nomad_exporter.jobs.states import SYSTEM_JOB_SEQUEL, JobState, Retry
 
 _HARMLESS_DEPLOYMENTS: Mapping[DeploymentStatus, JobState] = {
     DeploymentStatus.RUNNING: JobState.DEPLOYING,
@@ -123,7 +117,7 @@ def judge_service(job: Job, now: float) -> JobVerdict:
         job,
         diagnosis.adding(_mention_version(inputs, diagnosis)),
         inputs.shortage.finding,
-        condition=condition if condition in JOB_STATES[diagnosis.state].conditions else None,
+        condition=condition if condition in diagnosis.state.row.conditions else None,
         deployment_id=job.deployment.id if job.deployment else "",
         valid_until=min(deployments.next_change(job, now), next_change(job, now)),
     )

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.base.text import format_list
-from nomad_exporter.jobs.judge.states import Condition
+from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.judge.texts import name_groups
 from nomad_exporter.jobs.read.evidence import without_held_back, without_loops
 from nomad_exporter.jobs.read.model import Group, Job, JobKind

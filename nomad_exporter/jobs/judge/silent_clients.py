@@ -5,10 +5,10 @@ from __future__ import annotations
 from nomad_exporter.base.text import format_list, printable
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.jobs.judge.services import judge_service
-from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Job, SilentAllocations
 from nomad_exporter.jobs.read.silent_nodes import without_allocations
+from nomad_exporter.jobs.states import JobState
 
 _NO_PROOF = "the servers may not have noticed a death yet"
 

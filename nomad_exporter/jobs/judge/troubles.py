@@ -8,7 +8,6 @@ from itertools import chain
 
 from nomad_exporter.jobs.judge.causes import describe_trouble, placement_trouble
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis
-from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.texts import format_time
 from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job
 from nomad_exporter.jobs.read.troubles import (
@@ -19,6 +18,7 @@ from nomad_exporter.jobs.read.troubles import (
     Phase,
     Trouble,
 )
+from nomad_exporter.jobs.states import JobState
 
 START_PATIENCE: Mapping[Cause, float] = {
     Cause.TEMPLATE_WAITING: 60.0,

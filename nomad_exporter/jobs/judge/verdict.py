@@ -8,16 +8,14 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from nomad_exporter.base.text import printable
+from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.judge.remedy import JobRemedy
-from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.judge.texts import join_fragments
 from nomad_exporter.jobs.read.check_results import NO_CHECKS, JobChecks
 from nomad_exporter.jobs.read.model import Job, JobKey, JobKind, Jobs, Meta
 from nomad_exporter.jobs.read.troubles import Cause, Trouble
+from nomad_exporter.jobs.states import JobState
 from nomad_exporter.output.reports.remedy import Remedy
-
-IDLE_STATES = frozenset({JobState.STOPPED, JobState.SCALED_TO_ZERO, JobState.DRAINED, JobState.DISABLED})
-"""The states of a job that does not run because somebody has decided so."""
 
 LASTING_KINDS = (JobKind.SERVICE, JobKind.SYSTEM)
 """The kinds of jobs that should run all the time."""
@@ -126,7 +124,7 @@ class JudgedJob:
     @property
     def is_stopped_by_mistake(self) -> bool:
         """Whether the job is meant to run, but is stopped or scaled to 0."""
-        return self.is_required and self.verdict.state in (JobState.STOPPED, JobState.SCALED_TO_ZERO)
+        return self.is_required and bool(self.verdict.state.row.if_critical)
 
     @property
     def message(self) -> str:
@@ -141,7 +139,7 @@ class Tally:
     counts: Mapping[Condition, int]
     """The number of jobs in each condition, zeros included."""
     idle: int
-    """The number of jobs in one of the ``IDLE_STATES``. Their condition is ``OK``."""
+    """The number of jobs in an idle state. Their condition is ``OK``."""
     not_ok: tuple[JudgedJob, ...]
     """The jobs whose condition is not ``OK``, in the order of ``Condition`` and then of their keys."""
     with_deployment: tuple[JudgedJob, ...]
@@ -197,7 +195,7 @@ def severity_rank(judged: JudgedJob) -> int:
 def tally_jobs(jobs: Collection[JudgedJob]) -> Tally:
     """Return the tally of these jobs."""
     counts = Counter(judged.verdict.condition for judged in jobs)
-    active = [judged for judged in jobs if judged.verdict.state not in IDLE_STATES]
+    active = [judged for judged in jobs if not judged.verdict.state.row.is_idle]
     not_ok = [judged for judged in active if not judged.verdict.ok]
     not_ok.sort(key=lambda judged: (severity_rank(judged), judged.job.key))
     with_unknown_checks = [judged for judged in active if judged.checks.groups and judged.checks.unknown]

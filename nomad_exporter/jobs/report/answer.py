@@ -15,8 +15,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from nomad_exporter.base.text import list_known
+from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
-from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.jobs.report.entries import MAX_ENTRIES, SelectionReason, gap_report, job_report
 from nomad_exporter.jobs.report.messages import (
     describe_counts,

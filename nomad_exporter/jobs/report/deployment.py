@@ -10,13 +10,13 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple
 
+from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.judge.causes import describe_trouble
-from nomad_exporter.jobs.judge.patience import REPLACEMENT, is_confirmed
+from nomad_exporter.jobs.judge.patience import is_confirmed
 from nomad_exporter.jobs.judge.remedy import JobRemedy, advice_for
-from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.judge.texts import describe_queued, format_time, join_fragments
 from nomad_exporter.jobs.judge.troubles import why_queued
-from nomad_exporter.jobs.judge.verdict import IDLE_STATES, LASTING_KINDS
+from nomad_exporter.jobs.judge.verdict import LASTING_KINDS
 from nomad_exporter.jobs.read.evidence import why_version_failed
 from nomad_exporter.jobs.read.model import DeploymentStatus, JobKind
 from nomad_exporter.jobs.read.troubles import Cause, Trouble
@@ -30,6 +30,7 @@ from nomad_exporter.jobs.report.progress import (
     what_is_missing,
 )
 from nomad_exporter.jobs.report.selection import PlacedJob
+from nomad_exporter.jobs.states import REPLACEMENT, JobState
 from nomad_exporter.output.reports.remedy import NO_REMEDY, Remedy, nomad_command
 from nomad_exporter.output.reports.report import OK_REASON, CheckState, Report
 
@@ -140,7 +141,7 @@ def _superseded(progress: DeploymentProgress) -> _Conclusion | None:
 
 def _idle(progress: DeploymentProgress) -> _Conclusion | None:
     verdict = progress.judged.verdict
-    if verdict.state not in IDLE_STATES or verdict.state is JobState.DISABLED:
+    if not verdict.state.row.is_idle or verdict.state is JobState.DISABLED:
         return None
     message = f"version {progress.followed.number} runs nothing: {verdict.summary}"
     remedy = Remedy("If that is intended, leave out this check.", _command(progress, "job status"))

@@ -8,11 +8,11 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list, printable
-from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.texts import format_time
 from nomad_exporter.jobs.read.options import SilentNode, SilentNodes
 from nomad_exporter.jobs.report.answer import JobsReport
 from nomad_exporter.jobs.report.entries import region_labels
+from nomad_exporter.jobs.states import JobState
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.output.reports.report import CheckState, Report

@@ -7,13 +7,14 @@ from enum import StrEnum
 from typing import Any
 
 from nomad_exporter.base.text import printable
+from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap
-from nomad_exporter.jobs.judge.states import Condition, JobState
-from nomad_exporter.jobs.judge.verdict import IDLE_STATES, LASTING_KINDS, JudgedJob
+from nomad_exporter.jobs.judge.verdict import LASTING_KINDS, JudgedJob
 from nomad_exporter.jobs.read.check_results import GroupChecks
 from nomad_exporter.jobs.read.model import Deployment, Group, JobKey
 from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.jobs.report.selection import PlacedJob
+from nomad_exporter.jobs.states import JobState
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import NO_REMEDY, Remedy
 from nomad_exporter.output.reports.report import OK_REASON, CheckState, Report
@@ -90,7 +91,7 @@ def job_report(placed: PlacedJob, *, with_region: bool) -> Report:
         reason = OK_REASON
     elif verdict.state is JobState.DRAINED:
         remedy = _DRAINED_REMEDY
-    elif verdict.state in IDLE_STATES:
+    elif verdict.state.row.is_idle:
         remedy = _IDLE_REMEDY
     name = job_name(placed, with_region=False)
     return Report(
@@ -109,7 +110,7 @@ def _check_state(judged: JudgedJob) -> CheckState:
     verdict = judged.verdict
     if verdict.condition is Condition.UNKNOWN:
         return CheckState.UNKNOWN
-    if verdict.ok and verdict.state not in IDLE_STATES:
+    if verdict.ok and not verdict.state.row.is_idle:
         return CheckState.OK
     return CheckState.CRITICAL
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from nomad_exporter.base.text import format_list, list_known
+from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.judge.check_gaps import OMISSIONS
-from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import DeploymentStatus
 from nomad_exporter.jobs.read.troubles import Cause

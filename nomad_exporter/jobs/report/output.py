@@ -8,7 +8,7 @@ from typing import Any
 
 from nomad_exporter.agents.judge.reasons import JOBS_QUESTION
 from nomad_exporter.base.text import MAX_KNOWN
-from nomad_exporter.jobs.judge.states import Condition
+from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.report.answer import JobsReport
 from nomad_exporter.jobs.report.entries import deployment_details, job_labels
 from nomad_exporter.jobs.report.survey import Survey

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
 from nomad_exporter.jobs.judge.patterns import is_selected, named_jobs
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap
-from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.nomad.agent import RegionKey
@@ -14,11 +13,6 @@ from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem, Since, as_read
 from nomad_exporter.problems.situation.situation import Situation
-
-_DETAILS: Mapping[JobState, str] = {
-    JobState.STOPPED: "somebody has stopped it.",
-    JobState.SCALED_TO_ZERO: "it is scaled to 0.",
-}
 
 _MISSING = "no monitored region has this job, or the token cannot see it."
 
@@ -46,8 +40,8 @@ def problems_of_critical_jobs(situation: Situation) -> Iterator[Problem]:
             missing = _problem(first_entry.region, about._replace(last_meta=last_meta), key, _MISSING, since=None)
             yield from as_read(missing, [entry for entry, _ in read], situation.now)
         for entry, judged in found:
-            if judged.is_stopped_by_mistake:
-                details = _DETAILS[judged.verdict.state]
+            details = judged.verdict.state.row.if_critical
+            if details:
                 since = _stopped_since(judged, entry.skew)
                 stopped = _problem(entry.region, about._replace(job=judged), key, details, since)
                 yield from as_read(stopped, [entry], situation.now)

@@ -7,14 +7,15 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.verdict import in_brackets
+from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.judge.brief import remedy_with_stable_command, tell_briefly
 from nomad_exporter.jobs.judge.patience import is_confirmed
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
-from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.judge.texts import name_namespaces
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.model import Capability, Deployment, DeploymentStatus, JobKind, Jobs
 from nomad_exporter.jobs.read.troubles import Cause
+from nomad_exporter.jobs.states import Concern, JobState
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason, failure_remedy
 from nomad_exporter.output.reports.remedy import Remedy
@@ -34,33 +35,10 @@ _BY_CONDITION: Mapping[Condition, Kind] = {
     Condition.DOWN: Kind.JOB_DOWN,
     Condition.STARTING: Kind.JOB_STARTING,
     Condition.DEGRADED: Kind.JOB_DEGRADED,
-    Condition.FAULTY: Kind.JOB_FAULTY,
     Condition.UNKNOWN: Kind.JOB_UNREAD,
 }
 
-_BROKEN_DEPLOYMENTS: Mapping[JobState, Kind] = {
-    JobState.DEPLOYMENT_FAILED: Kind.DEPLOYMENT_FAILING,
-    JobState.UNHEALTHY: Kind.DEPLOYMENT_FAILING,
-    JobState.DEPLOYMENT_STUCK: Kind.DEPLOYMENT_STUCK,
-}
-
-_FAULTY_STATES: Mapping[JobState, Kind] = {
-    **_BROKEN_DEPLOYMENTS,
-    JobState.UNPLACEABLE: Kind.JOB_UNPLACEABLE,
-    JobState.FAILED: Kind.BATCH_JOB_FAILED,
-    JobState.INTERRUPTED: Kind.BATCH_JOB_FAILED,
-    JobState.OVERDUE: Kind.PERIODIC_JOB_OVERDUE,
-    JobState.RUN_HANGS: Kind.PERIODIC_JOB_OVERDUE,
-}
-"""The kind of problem by the state of a job that has a fault, but lacks no allocation."""
-
-_DEPLOYMENTS: Mapping[JobState, Kind] = {
-    JobState.AWAITING_PROMOTION: Kind.DEPLOYMENT_WAITS,
-    JobState.DEPLOYMENT_PAUSED: Kind.DEPLOYMENT_WAITS,
-    JobState.ROLLED_BACK: Kind.JOB_ROLLED_BACK,
-    JobState.DEPLOYING: Kind.JOB_DEPLOYING,
-}
-"""The states that get a notice although the job is ok."""
+_BY_CONCERN: Mapping[Concern, Kind] = {concern: Kind[concern.name] for concern in Concern}
 
 _CAUSES_IN_NORMAL_WORK = (
     None,
@@ -204,15 +182,18 @@ def _find_kind(judged: JudgedJob) -> Kind:
     verdict = judged.verdict
     if judged.has_stayed_down:
         return Kind.JOB_DOWN
+    row = verdict.state.row
+    if row.concern is None:
+        return _BY_CONDITION[verdict.condition]
+    kind = _BY_CONCERN[row.concern]
     has_failing_task = verdict.trouble is not None and bool(verdict.trouble.task)
     # A job with a failing task was already reported as degraded, and keeps that kind when its deployment fails later.
-    if verdict.condition is Condition.DEGRADED and not has_failing_task:
-        return _BROKEN_DEPLOYMENTS.get(verdict.state, Kind.JOB_DEGRADED)
+    if verdict.condition is Condition.DEGRADED and row.is_broken_deployment and not has_failing_task:
+        return kind
     if verdict.condition is not Condition.FAULTY:
         return _BY_CONDITION[verdict.condition]
     if judged.job.deployment and verdict.state in (JobState.CRASH_LOOPING, JobState.NOT_STARTING):
         return Kind.DEPLOYMENT_FAILING
-    kind = _FAULTY_STATES.get(verdict.state, Kind.JOB_FAULTY)
     if kind is Kind.BATCH_JOB_FAILED and judged.job.kind is JobKind.PERIODIC:
         return Kind.PERIODIC_JOB_FAILED
     return kind
@@ -220,13 +201,13 @@ def _find_kind(judged: JudgedJob) -> Kind:
 
 def _deployments(read: _Read, known: JudgedJobs) -> Iterator[Problem]:
     for judged in known.tally.with_deployment:
-        kind = _DEPLOYMENTS.get(judged.verdict.state)
+        concern = judged.verdict.state.row.concern
         deployment = judged.job.deployment
-        if kind and deployment:
+        if judged.verdict.ok and concern and deployment:
             # The job may have been ok for months, so only the deployment has an age that tells something.
             since = Since(deployment.last_change - read.skew, is_exact=False)
             is_certain = _is_confirmed(read, judged) or _is_forgotten(read, judged, deployment)
-            yield _job_problem(kind, read.region, judged, since, is_certain)
+            yield _job_problem(_BY_CONCERN[concern], read.region, judged, since, is_certain)
 
 
 def _is_forgotten(read: _Read, judged: JudgedJob, deployment: Deployment) -> bool:
@@ -253,7 +234,7 @@ def _job_problem(kind: Kind, region: RegionKey, judged: JudgedJob, since: Since,
 def _may_be_normal_work(judged: JudgedJob) -> bool:
     """Return whether a job may only lack allocations because it is started, deployed, scaled or moved."""
     verdict = judged.verdict
-    if verdict.state in (JobState.STARTING, JobState.REPLACING) or verdict.cause in _CAUSES_IN_NORMAL_WORK:
+    if verdict.state.row.is_normal_work or verdict.cause in _CAUSES_IN_NORMAL_WORK:
         return True
     return judged.job.deployment is not None and judged.job.deployment.status in _UNDER_WAY
 

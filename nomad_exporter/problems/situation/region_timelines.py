@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Mapping
 from typing import Any, NamedTuple
 
+from nomad_exporter.agents.judge.tone import Status
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.jobs.conditions import JobStatus
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import JobKey
@@ -16,7 +18,7 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.situation.failing_clients import failing_node_ids
 from nomad_exporter.problems.situation.fleet_state import Circumstances, FleetState, RegionTimelines, Timelines
 from nomad_exporter.problems.situation.knowledge import Knowledge
-from nomad_exporter.problems.situation.statuses import JobStatus, MachineStatus, Status, job_status, node_status
+from nomad_exporter.problems.situation.statuses import MachineStatus, job_status, node_status
 from nomad_exporter.problems.situation.timeline import UNSEEN
 from nomad_exporter.regions.subject import RegionSource
 

@@ -7,42 +7,15 @@ list of problems.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from enum import Enum
 
 from nomad_exporter.agents.judge.all_agents import AgentState, JudgedAgent
-from nomad_exporter.agents.judge.tone import Tone
-from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.agents.judge.tone import Status, Tone
+from nomad_exporter.jobs.conditions import Condition, JobStatus
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import JobKind
 from nomad_exporter.nodes.judge.conditions import RUNNING, NodeCondition
 from nomad_exporter.nodes.judge.verdict import JudgedNode
 from nomad_exporter.problems.situation.silent_clients import Silence
-
-
-class Status(Enum):
-    """A word and its tone. A status without a tone is neither good nor bad.
-
-    ``is_in_service`` is False if nobody expects the machine or the job to work at present.
-    """
-
-    # Thousands of statuses are counted, and an enum's own hash function is written in Python.
-    __hash__ = object.__hash__
-
-    def __init__(self, text: str, tone: Tone | None, is_in_service: bool = True) -> None:
-        self.text = text
-        self.tone = tone
-        self.is_in_service = is_in_service
-        self.rank = len(type(self).__members__)  # The worst status has the rank 0.
-
-    @property
-    def label(self) -> str:
-        """The value of ``?state``."""
-        return self.name.lower()
-
-    @property
-    def is_fault(self) -> bool:
-        """Whether something was measured to be wrong."""
-        return self.tone in (Tone.BAD, Tone.WARN)
 
 
 class MachineStatus(Status):
@@ -63,28 +36,6 @@ class MachineStatus(Status):
     DRAINED = "drained", None, False
     REPLACED = "replaced", None, False
     VANISHED = "vanished", None, False
-
-
-class JobStatus(Status):
-    """The status of a job, the worst first."""
-
-    DOWN = "down", Tone.BAD
-    STARTING = "starting", Tone.WARN
-    DEGRADED = "degraded", Tone.WARN
-    FAULTY = "faulty", Tone.WARN
-    UNKNOWN = "unknown", Tone.UNKNOWN
-    RUNNING = "running", Tone.OK
-    DEPLOYING = "being deployed", Tone.OK
-    ROLLED_BACK = "rolled back", Tone.OK
-    PERIODIC = "periodic", Tone.OK
-    PARAMETERIZED = "parameterized", Tone.OK
-    SUCCEEDED = "succeeded", Tone.OK
-    WITHOUT_RESULT = "without result", None, False
-    ENDED = "ended", None, False
-    DISABLED = "disabled", None, False
-    DRAINED = "drained", None, False
-    SCALED_TO_ZERO = "scaled to 0", None, False
-    STOPPED = "stopped", None, False
 
 
 # Machines.
@@ -144,23 +95,6 @@ _BY_JOB_CONDITION: Mapping[Condition, JobStatus] = {
     Condition.UNKNOWN: JobStatus.UNKNOWN,
 }
 
-BY_JOB_STATE: Mapping[JobState, JobStatus] = {
-    JobState.RUNNING: JobStatus.RUNNING,
-    JobState.DEPLOYING: JobStatus.DEPLOYING,
-    JobState.AWAITING_PROMOTION: JobStatus.DEPLOYING,
-    JobState.DEPLOYMENT_PAUSED: JobStatus.DEPLOYING,
-    JobState.ROLLED_BACK: JobStatus.ROLLED_BACK,
-    JobState.SCHEDULED: JobStatus.WITHOUT_RESULT,
-    JobState.PARAMETERIZED: JobStatus.PARAMETERIZED,
-    JobState.SUCCEEDED: JobStatus.SUCCEEDED,
-    JobState.ENDED: JobStatus.ENDED,
-    JobState.DISABLED: JobStatus.DISABLED,
-    JobState.DRAINED: JobStatus.DRAINED,
-    JobState.SCALED_TO_ZERO: JobStatus.SCALED_TO_ZERO,
-    JobState.STOPPED: JobStatus.STOPPED,
-}
-"""The status of a job that needs no attention."""
-
 
 def job_status(judged: JudgedJob, *, is_outdated: bool) -> JobStatus:
     """Return the status of a job. If the read is out of date, a fault stays, and any other status becomes unknown."""
@@ -172,9 +106,9 @@ def _status_when_read(judged: JudgedJob) -> JobStatus:
     verdict = judged.verdict
     if judged.has_stayed_down or judged.is_stopped_by_mistake:
         return JobStatus.DOWN
-    if not verdict.ok:
+    status = verdict.state.row.status
+    if status is None:
         return _BY_JOB_CONDITION[verdict.condition]
-    status = BY_JOB_STATE[verdict.state]
     runs = judged.job.runs
     if runs is None or status.tone is None:
         return status

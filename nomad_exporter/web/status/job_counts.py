@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from nomad_exporter.base.text import format_count
+from nomad_exporter.jobs.conditions import JobStatus
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.texts import name_namespaces
 from nomad_exporter.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.jobs.read.check_results import GroupChecks, RegionChecks
-from nomad_exporter.problems.situation.statuses import JobStatus
 from nomad_exporter.web.status.times import age_text
 
 _GAPS = {

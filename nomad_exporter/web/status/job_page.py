@@ -11,11 +11,11 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.jobs.events import about_job
 from nomad_exporter.jobs.judge.causes import describe_trouble
 from nomad_exporter.jobs.judge.deployments import describe_deployment
-from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.texts import describe_queued, format_time, join_fragments
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.check_results import GroupChecks
 from nomad_exporter.jobs.read.model import Group, Job, JobKind, PeriodicSchedule, Runs
+from nomad_exporter.jobs.states import JobState
 from nomad_exporter.problems.finders.room import room_of_job
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem

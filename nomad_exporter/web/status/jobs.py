@@ -8,13 +8,13 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.jobs.conditions import JobStatus
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.situation.fleet_state import FleetState
 from nomad_exporter.problems.situation.region_timelines import job_statuses
-from nomad_exporter.problems.situation.statuses import JobStatus
 from nomad_exporter.web.status.strips import JOB_LABELS, Strip, build_strip
 
 _TONES = (*Tone, None)

@@ -9,15 +9,17 @@ from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from nomad_exporter.agents.judge.reasons import Question
+from nomad_exporter.agents.judge.tone import Status
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.gaps import find_undiscovered
 from nomad_exporter.http_server.http import HTTPError, Request, Response
+from nomad_exporter.jobs.conditions import JobStatus
 from nomad_exporter.jobs.judge.region import JobsGap, RegionJobs
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.situation.region_jobs import of_clusters
 from nomad_exporter.problems.situation.situation import Situation, in_clusters, whole_situation
-from nomad_exporter.problems.situation.statuses import JobStatus, MachineStatus, Status
+from nomad_exporter.problems.situation.statuses import MachineStatus
 from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import enum_parameter, first_value, is_number_in, selected_clusters
 from nomad_exporter.web.site import Site

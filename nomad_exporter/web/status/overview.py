@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from nomad_exporter.agents.judge.all_agents import AgentState, JudgedAgent
 from nomad_exporter.agents.judge.tone import Tone, worst_tone
+from nomad_exporter.jobs.conditions import JobStatus
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.finders.agents import are_all_agents_dead
@@ -19,7 +20,6 @@ from nomad_exporter.problems.record.record import Record
 from nomad_exporter.problems.selection import IsSelected, only
 from nomad_exporter.problems.situation.region_timelines import job_statuses
 from nomad_exporter.problems.situation.situation import Situation, with_roles
-from nomad_exporter.problems.situation.statuses import JobStatus
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.headline import JUST_CHANGED, Headline, headline
 from nomad_exporter.web.status.job_counts import describe_jobs

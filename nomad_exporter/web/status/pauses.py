@@ -10,13 +10,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from nomad_exporter.agents.judge.tone import Tone
+from nomad_exporter.jobs.conditions import JobStatus
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.problems.finders.all_problems import worst_first
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, with_causes_from
 from nomad_exporter.problems.record.record import Record
-from nomad_exporter.problems.situation.statuses import JobStatus, job_status
+from nomad_exporter.problems.situation.statuses import job_status
 from nomad_exporter.problems.traits import Area, Severity
 
 _ADVICE = "Find out why the fault keeps coming back. If it is back:"

@@ -7,13 +7,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, TypeVar
 
-from nomad_exporter.agents.judge.tone import Tone
+from nomad_exporter.agents.judge.tone import Status, Tone
+from nomad_exporter.jobs.conditions import JobStatus
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.kinds import NOT_MONITORED
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.problems.situation.statuses import JobStatus, MachineStatus, Status
+from nomad_exporter.problems.situation.statuses import MachineStatus
 from nomad_exporter.problems.traits import Area, Severity
 from nomad_exporter.web.status.headline import title, title_key
 from nomad_exporter.web.status.machines import Machine

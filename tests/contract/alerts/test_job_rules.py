@@ -5,7 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.jobs.conditions import Condition
+from nomad_exporter.jobs.states import JobState
 from nomad_exporter.problems.kinds import Kind
 from nomad_sim.api.acl import JOB_COUNTING, JOB_READING, LIST_JOBS, MONITORING, Acl, in_namespace
 from nomad_sim.faults import inject_job_fault

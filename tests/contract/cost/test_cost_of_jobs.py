@@ -16,7 +16,7 @@ from nomad_exporter.app.job_subjects import REFRESH_INTERVALS, job_subjects
 from nomad_exporter.app.node_subject import node_subject
 from nomad_exporter.jobs.checks.options import CheckOptions
 from nomad_exporter.jobs.checks.source import read_checks
-from nomad_exporter.jobs.judge.states import BROKEN, JobState
+from nomad_exporter.jobs.conditions import BROKEN
 from nomad_exporter.jobs.read.check_results import Provider, RegionChecks
 from nomad_exporter.jobs.read.endpoints.dispatched import RUNS_LIMIT
 from nomad_exporter.jobs.read.endpoints.placements import placements_request
@@ -25,6 +25,7 @@ from nomad_exporter.jobs.read.model import JobKey, Jobs
 from nomad_exporter.jobs.read.session import MAX_SINGLE_REQUESTS
 from nomad_exporter.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.jobs.read.troubles import Cause
+from nomad_exporter.jobs.states import JobState
 from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.reply import Reply

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.jobs.judge.states import Condition
+from nomad_exporter.jobs.conditions import Condition
 from tests.support.dashboards import GAP, assert_results, readings
 from tools.dashboards.job_state import COVERAGE_STATES
 from tools.dashboards.shared.jobs import CONDITIONS, NOT_ACTIVE, PROBLEMS, RANKS, UNKNOWN_JOBS, WITHOUT_RESULT

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from nomad_exporter.jobs.judge.states import Condition
+from nomad_exporter.jobs.conditions import Condition, JobStatus
+from nomad_exporter.jobs.states import JobState
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.situation.statuses import BY_JOB_STATE, JobStatus
 from tools.dashboards.links import row_link, tile_link
 from tools.dashboards.panels.tables import Label
 from tools.dashboards.queries import CLUSTER, JOB, Parts, missing, one_of
@@ -42,7 +42,13 @@ CONDITIONS: States = {
 
 RANKS = {condition: rank for rank, condition in enumerate(CONDITIONS)}
 
-_NOT_COUNTED = {state: status for state, status in BY_JOB_STATE.items() if not status.is_in_service}
+_NOT_COUNTED = {
+    state: status
+    for status in JobStatus
+    if not status.is_in_service
+    for state in JobState
+    if state.row.status is status
+}
 
 NOT_WORKING: Mapping[str, Sequence[str]] = {
     WITHOUT_RESULT: [state for state, status in _NOT_COUNTED.items() if status is JobStatus.WITHOUT_RESULT],

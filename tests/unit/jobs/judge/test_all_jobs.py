@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
-from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.jobs.read.model import Capability, JobKey, Jobs, Obstacle
 from tests.support.job_facts import HOUR, KEY, NOON, group, periodic, runs, service
 from tests.support.work import work

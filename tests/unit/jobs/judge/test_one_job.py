@@ -10,7 +10,6 @@ from msgspec.structs import replace
 
 from nomad_exporter.jobs.judge.causes import CAUSES, PLACEMENT_CAUSES
 from nomad_exporter.jobs.judge.one_job import judge_job
-from nomad_exporter.jobs.judge.states import JOB_STATES, JobState
 from nomad_exporter.jobs.read.model import (
     Ending,
     JobKey,
@@ -20,6 +19,7 @@ from nomad_exporter.jobs.read.model import (
     SilentAllocations,
 )
 from nomad_exporter.jobs.read.troubles import Cause, Phase
+from nomad_exporter.jobs.states import JobState
 from tests.support.job_facts import (
     HOUR,
     MINUTE,
@@ -527,10 +527,9 @@ def test_situation(job, expected):
     assert f"{verdict.state} {verdict.condition}: {verdict.summary}" == expected
 
 
-def test_every_state_has_a_situation_and_a_meaning():
+def test_every_state_has_a_situation():
     states = {judge_job(job, NOW).state for job, _ in SITUATIONS.values()}
     assert states == set(JobState) - {JobState.CHECKS_FAILING}  # That state has its table in test_checks.py.
-    assert list(JOB_STATES) == list(JobState)
 
 
 def test_every_cause_and_every_reason_for_a_failed_placement_has_a_text():

@@ -7,8 +7,8 @@ import random
 
 import pytest
 
+from nomad_exporter.jobs.conditions import BROKEN, Condition
 from nomad_exporter.jobs.judge.one_job import judge_job
-from nomad_exporter.jobs.judge.states import BROKEN, JOB_STATES, Condition, JobState
 from nomad_exporter.jobs.judge.verdict import LASTING_KINDS
 from nomad_exporter.jobs.read.check_results import FailingCheck, GroupChecks, JobChecks, Provider
 from nomad_exporter.jobs.read.model import (
@@ -26,6 +26,7 @@ from nomad_exporter.jobs.read.model import (
     SilentAllocations,
 )
 from nomad_exporter.jobs.read.troubles import Cause, Origin, Phase
+from nomad_exporter.jobs.states import JobState
 from tests.support.job_facts import HOUR, MINUTE, NOON, deployment, trouble
 
 TIMES = (NOON - 48 * HOUR, NOON - HOUR, NOON - MINUTE, NOON + HOUR)
@@ -182,7 +183,7 @@ def test_job_is_down_only_if_a_group_loops_or_has_nothing_running_or_starting(ju
 
 def test_condition_is_one_that_the_table_of_states_lists(judged, with_checks):
     for job, verdict in judged + with_checks:
-        assert verdict.condition in JOB_STATES[verdict.state].conditions, job
+        assert verdict.condition in verdict.state.row.conditions, job
 
 
 def test_every_fault_has_a_command_and_every_text_is_one_line(judged, with_checks):

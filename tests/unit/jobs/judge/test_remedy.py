@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.remedy import advice_for, retry_for
-from nomad_exporter.jobs.judge.states import JobState, Retry
 from nomad_exporter.jobs.read.model import Ending, JobKey, Outcome
 from nomad_exporter.jobs.read.troubles import CONSUL_KEY, Cause, Origin, Phase, TaskError, Trouble
+from nomad_exporter.jobs.states import JobState, Retry
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from tests.support.job_facts import HOUR, NOON, batch, deployment, group, parameterized, periodic, runs, service, system
 from tests.support.job_reports import PAYMENTS, ask_jobs, region_of

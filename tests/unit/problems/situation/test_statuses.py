@@ -2,8 +2,9 @@
 
 import pytest
 
+from nomad_exporter.jobs.conditions import JobStatus
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.situation.statuses import JobStatus, job_status
+from nomad_exporter.problems.situation.statuses import job_status
 from tests.support.region_jobs import read, service
 from tests.support.situations import problems_of
 

@@ -8,10 +8,8 @@ import pytest
 
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
-from nomad_exporter.jobs.judge.states import JOB_STATES, Condition
 from nomad_exporter.jobs.read.model import Ending, Outcome
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
-from nomad_exporter.problems.situation.statuses import BY_JOB_STATE
 from tests.support.html_pages import text_of
 from tests.support.pages import NOW, get, handle
 from tests.support.region_jobs import (
@@ -94,10 +92,6 @@ def test_id_cannot_forge_or_reorder_a_line(accept: str) -> None:
 
 
 # Counts.
-
-
-def test_every_state_that_needs_no_attention_is_counted() -> None:
-    assert set(BY_JOB_STATE) == {state for state, row in JOB_STATES.items() if Condition.OK in row.conditions}
 
 
 def test_other_jobs_are_counted_as_what_they_are() -> None:

@@ -1,0 +1,19 @@
+"""Closed lists whose names have rows."""
+
+import pytest
+
+from nomad_exporter.base.rows import RowEnum
+
+
+def test_member_is_its_label_and_has_its_row():
+    class Colour(RowEnum):
+        RED = "red", (255, 0, 0)
+
+    assert (f"{Colour.RED}", Colour("red").row) == ("red", (255, 0, 0))
+
+
+def test_name_without_a_row_is_refused():
+    with pytest.raises(TypeError, match="row"):
+
+        class Colour(RowEnum):
+            RED = "red"
