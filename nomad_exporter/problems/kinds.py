@@ -4,16 +4,8 @@ from __future__ import annotations
 
 from enum import Enum
 
-from nomad_exporter.problems.traits import (
-    ANY_NUMBER,
-    BY_EVIDENCE,
-    NEVER,
-    Area,
-    FaultyPart,
-    KindRow,
-    Severity,
-    SymptomGroup,
-)
+from nomad_exporter.jobs.causes import FaultyPart
+from nomad_exporter.problems.traits import ANY_NUMBER, BY_EVIDENCE, NEVER, Area, KindRow, Severity, SymptomGroup
 
 REBOOT = 210.0
 """The seconds for which an agent may be silent: three minutes for a reboot, and the time for the next poll."""

@@ -10,6 +10,7 @@ from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, truncate
 from nomad_exporter.drain.room.subject import Room
+from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import JobKey, Meta
@@ -21,7 +22,7 @@ from nomad_exporter.nomad.job_meta import meta_label
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.timeline import Timeline
-from nomad_exporter.problems.traits import Area, FaultyPart, Severity, SymptomGroup
+from nomad_exporter.problems.traits import Area, Severity, SymptomGroup
 
 MAX_NAME_LENGTH = 100
 """The maximum length of a name in a notification."""

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from enum import Enum, StrEnum, auto
 from typing import NamedTuple
 
+from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.nomad.models import Role
 
 
@@ -20,23 +21,6 @@ class Severity(StrEnum):
 
     NOTICE = auto()
     """Nothing is impaired, but somebody may have to act. A notice that is confirmed becomes a warning."""
-
-
-class FaultyPart(StrEnum):
-    """The part that is at fault. The value is the label ``nomad_fault``."""
-
-    SERVERS = auto()
-    CLIENTS = auto()
-    DRIVERS = auto()
-    CAPACITY = auto()
-    """The clients work, but have no room."""
-    SCHEDULER = auto()
-    REGISTRY = auto()
-    VAULT = auto()
-    CSI = auto()
-    JOB = auto()
-    """Nothing shows a fault outside the job."""
-    MONITORING = auto()
 
 
 class Area(Enum):

@@ -1,7 +1,8 @@
 """Hand-made jobs and nodes that were healthy, and have been broken for some seconds."""
 
-from nomad_exporter.jobs.read.model import Group, PlacementReason
-from nomad_exporter.jobs.read.troubles import Cause, Origin, Trouble
+from nomad_exporter.jobs.causes import Cause, PlacementReason
+from nomad_exporter.jobs.read.model import Group
+from nomad_exporter.jobs.read.troubles import Origin, Trouble
 from tests.support.node_lists import REGION, down, judged, node
 from tests.support.pages import NOW
 from tests.support.region_jobs import read, service

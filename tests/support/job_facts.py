@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.read.model import (
     Deployment,
     DeploymentStatus,
@@ -14,7 +15,7 @@ from nomad_exporter.jobs.read.model import (
     PeriodicSchedule,
     Runs,
 )
-from nomad_exporter.jobs.read.troubles import Cause, Origin, Phase, Trouble
+from nomad_exporter.jobs.read.troubles import Origin, Phase, Trouble
 
 NOON = 1_798_286_400.0
 """2026-12-26 12:00 UTC."""

@@ -13,7 +13,7 @@ from nomad_exporter.base import durations
 from nomad_exporter.cli import entry
 from nomad_exporter.config.intervals import LONG_INTERVALS
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
-from nomad_exporter.jobs.judge.causes import CAUSES
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.states import JobState
 from nomad_exporter.nomad.failures import FAILURE_REASONS
 from nomad_exporter.output.metrics.family import Family
@@ -190,7 +190,7 @@ def job_states() -> str:
 
 def job_causes() -> str:
     """Return a table of the causes of broken jobs."""
-    rows = [(f"`{cause}`", row.text.format(task="task TASK", detail="…", node="NODE")) for cause, row in CAUSES.items()]
+    rows = [(f"`{cause}`", cause.row.text.format(task="task TASK", detail="…", node="NODE")) for cause in Cause]
     return format_table(("Cause", "What the message says"), rows)
 
 

@@ -7,12 +7,12 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from nomad_exporter.base import durations
+from nomad_exporter.jobs import states
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.checks.summary import LASTING_SECONDS
-from nomad_exporter.jobs.judge import clients, patience
+from nomad_exporter.jobs.judge import clients
 from nomad_exporter.jobs.judge.periodic import LAUNCH_GRACE
-from nomad_exporter.jobs.judge.troubles import START_PATIENCE
 from nomad_exporter.jobs.read.model import STALL_SECONDS
-from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.problems.finders import jobs as of_jobs
 from nomad_exporter.problems.finders import nodes as of_nodes
 from nomad_exporter.problems.kinds import DEPENDENCIES, Kind
@@ -29,7 +29,8 @@ class Evidence(NamedTuple):
 
 
 def _not_starting(cause: Cause) -> float:
-    return START_PATIENCE[cause] + patience.WHILE_NOT_STARTING[cause]
+    wait = cause.row.start_wait
+    return wait.normal + (wait.confirmation or 0.0) if wait else 0.0
 
 
 _LACKS = (Kind.JOB_DOWN, Kind.JOB_DEGRADED)
@@ -39,35 +40,33 @@ _DEPLOYMENT = (Kind.DEPLOYMENT_FAILING, Kind.DEPLOYMENT_STUCK, Kind.JOB_ROLLED_B
 _MISSING = (Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
 
 EVIDENCE = (
-    Evidence(
-        patience.SECOND_READ, [Kind.JOB_DOWN], "Nomad finds no client for a job that is down, or has given it up."
-    ),
-    Evidence(patience.SECOND_READ, [Kind.JOB_DEGRADED], "A system job is missing on a node."),
-    Evidence(patience.SECOND_READ, _FAILED, "A batch job or a run has failed."),
-    Evidence(patience.SECOND_READ, _DEPLOYMENT, "A deployment has failed, or counts as [stuck](jobs.md#states)."),
+    Evidence(states.SECOND_READ, [Kind.JOB_DOWN], "Nomad finds no client for a job that is down, or has given it up."),
+    Evidence(states.SECOND_READ, [Kind.JOB_DEGRADED], "A system job is missing on a node."),
+    Evidence(states.SECOND_READ, _FAILED, "A batch job or a run has failed."),
+    Evidence(states.SECOND_READ, _DEPLOYMENT, "A deployment has failed, or counts as [stuck](jobs.md#states)."),
     Evidence(LASTING_SECONDS, _LACKS, "A [service check](jobs.md#how-checks-are-judged) keeps failing."),
-    Evidence(patience.REPLACEMENT, [Kind.JOB_DOWN], "A job is down for any other reason."),
+    Evidence(states.REPLACEMENT, [Kind.JOB_DOWN], "A job is down for any other reason."),
     Evidence(
-        patience.REPLACEMENT,
+        states.REPLACEMENT,
         [Kind.JOB_DEGRADED, Kind.JOB_UNPLACEABLE],
         "An allocation or a new version of a running job fits on no client.",
     ),
     Evidence(STALL_SECONDS, [Kind.SCHEDULING_STALLED], "Work waits for the scheduler."),
     Evidence(_not_starting(Cause.TEMPLATE_WAITING), _WAITS, "A template waits."),
     Evidence(
-        patience.REPLACEMENT,
+        states.REPLACEMENT,
         _LACKS,
         "A service or system job is [crash-looping](jobs.md#crash-loops), and its task fails again or still does not "
         "run after this wait.",
     ),
     Evidence(
-        START_PATIENCE[Cause.PREVIOUS_ALLOCATION],
+        _not_starting(Cause.PREVIOUS_ALLOCATION),
         [Kind.JOB_DOWN],
         "All allocations of a task group wait for the end of the allocations that they replace.",
     ),
-    Evidence(LAUNCH_GRACE + patience.REPLACEMENT, [Kind.PERIODIC_JOB_OVERDUE], "A periodic job has missed its launch."),
+    Evidence(LAUNCH_GRACE + states.REPLACEMENT, [Kind.PERIODIC_JOB_OVERDUE], "A periodic job has missed its launch."),
     Evidence(
-        patience.REPLACEMENT,
+        states.REPLACEMENT,
         DEPENDENCIES,
         "The problem of a job that has failed [because of a dependency](#faults-that-jobs-share) is confirmed.",
     ),
@@ -77,23 +76,21 @@ EVIDENCE = (
     Evidence(clients.LONG_WAIT, [Kind.NODE_FAILING], "The starts of allocations hang on a client."),
     Evidence(of_nodes.REBOOT_SECONDS, _MISSING, "The servers list a client as down or disconnected."),
     Evidence(
-        patience.REPAIR,
+        states.REPAIR,
         [Kind.JOB_DEGRADED],
         "A job lacks allocations that Nomad may still replace, or has recovered only in part from failing checks.",
     ),
+    Evidence(states.REPAIR, [Kind.DEPLOYMENT_FAILING], "A job was down and runs again, but its deployment has failed."),
     Evidence(
-        patience.REPAIR, [Kind.DEPLOYMENT_FAILING], "A job was down and runs again, but its deployment has failed."
-    ),
-    Evidence(
-        patience.REPAIR,
+        states.REPAIR,
         [Kind.DEPLOYMENT_FAILING],
         "A job runs, and its deployment has missed its deadline without an unhealthy allocation.",
     ),
     Evidence(_not_starting(Cause.VOLUME_WAITING), (*_WAITS, Kind.JOB_DEGRADED), "The mount of a CSI volume hangs."),
     Evidence(_not_starting(Cause.PRESTART_WAITING), _WAITS, "A prestart task does not end."),
-    Evidence(LAUNCH_GRACE + patience.REPAIR, [Kind.PERIODIC_JOB_OVERDUE], "A run blocks the next launch."),
-    Evidence(patience.SLOW_START, _WAITS, "An allocation starts slowly, or a batch job or a run is retried."),
-    Evidence(patience.SLOW_START, [Kind.JOB_UNPLACEABLE], "A batch job or a run waits for a client."),
+    Evidence(LAUNCH_GRACE + states.REPAIR, [Kind.PERIODIC_JOB_OVERDUE], "A run blocks the next launch."),
+    Evidence(states.SLOW_START, _WAITS, "An allocation starts slowly, or a batch job or a run is retried."),
+    Evidence(states.SLOW_START, [Kind.JOB_UNPLACEABLE], "A batch job or a run waits for a client."),
     Evidence(
         of_nodes.REPLACEMENT_SECONDS,
         _MISSING,

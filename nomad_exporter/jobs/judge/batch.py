@@ -6,11 +6,10 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count
-from nomad_exporter.jobs.judge.causes import CAUSES, describe_trouble
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
-from nomad_exporter.jobs.judge.texts import describe_disconnected, describe_queued, join_fragments
+from nomad_exporter.jobs.judge.texts import describe_disconnected, describe_queued, describe_trouble, join_fragments
 from nomad_exporter.jobs.judge.troubles import (
-    OUTSIDE_WAITS,
     crash_loops,
     diagnose_loops,
     failed_starts,
@@ -22,7 +21,7 @@ from nomad_exporter.jobs.judge.troubles import (
 )
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Ending, Job, Outcome
-from nomad_exporter.jobs.read.troubles import Cause, Trouble
+from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.jobs.states import RETRY_SEQUEL, JobState
 
 
@@ -76,8 +75,8 @@ def diagnose_ending(ending: Ending) -> Diagnosis:
     state = OUTCOMES[ending.outcome].state
     if ending.outcome is Outcome.UNPLACED:
         # Unlike queued allocations, this run is over, and Nomad does not place it when a client comes.
-        advice = f"{CAUSES[Cause.NO_MATCH].advice} Nomad does not repeat the run. {RETRY_SEQUEL}"
-        return Diagnosis(state, CAUSES[Cause.NO_MATCH].text, _NO_MATCH, advice)
+        advice = f"{Cause.NO_MATCH.row.advice} Nomad does not repeat the run. {RETRY_SEQUEL}"
+        return Diagnosis(state, Cause.NO_MATCH.row.text, _NO_MATCH, advice)
     return Diagnosis(state, describe_trouble(ending.trouble), ending.trouble)
 
 
@@ -106,7 +105,7 @@ def find_failing_task(job: Job, now: float) -> Diagnosis | None:
     if loops:
         return diagnose_loops(loops)
     # A prestart task or a download may be a part of the work, and take as long as it needs.
-    trouble = most_telling(trouble for trouble in failed_starts(job, now) if trouble.cause in OUTSIDE_WAITS)
+    trouble = most_telling(trouble for trouble in failed_starts(job, now) if trouble.is_outside_wait)
     return Diagnosis(JobState.NOT_STARTING, describe_trouble(trouble), trouble) if trouble else None
 
 

@@ -8,13 +8,14 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from nomad_exporter.jobs.judge.causes import CAUSES, WhereToLook, describe_cause, describe_trouble
+from nomad_exporter.jobs.causes import Cause, WhereToLook
+from nomad_exporter.jobs.errors import CLIENT_ERRORS
 from nomad_exporter.jobs.judge.deployments import describe_deployment
-from nomad_exporter.jobs.judge.texts import join_fragments, split_fragments
+from nomad_exporter.jobs.judge.texts import describe_cause, describe_trouble, join_fragments, split_fragments
 from nomad_exporter.jobs.judge.troubles import RESTART_DELAYED, mention_new_version
 from nomad_exporter.jobs.judge.verdict import JobVerdict, JudgedJob
 from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus
-from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, Cause, Trouble
+from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.jobs.states import JobState
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 
@@ -49,7 +50,7 @@ def _fails_in_ever_new_allocations(judged: JudgedJob) -> bool:
     trouble = judged.verdict.trouble
     if trouble is None or not trouble.to_repair.origin.allocation_id:
         return False
-    if CAUSES[trouble.cause].look is WhereToLook.NODE:
+    if trouble.cause.row.look is WhereToLook.NODE:
         return False  # The texts are about the client, which stays the same.
     if judged.job.runs:
         return True
@@ -75,7 +76,7 @@ def _name_cause(trouble: Trouble | None) -> str:
         return ""
     if trouble.to_repair.cause is not Cause.UNKNOWN:
         trouble = trouble.to_repair
-    needs_allocation = "{" in CAUSES[trouble.cause].text
+    needs_allocation = "{" in trouble.cause.row.text
     return describe_trouble(trouble) if needs_allocation else describe_cause(trouble)
 
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from nomad_exporter.jobs.errors import CLIENT_ERRORS, TaskError
 from nomad_exporter.jobs.read.client_symptoms import SEVERAL_JOBS, ClientSymptom, LastStarts, Wait
 from nomad_exporter.jobs.read.model import JobKey
-from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, Origin, TaskError
+from nomad_exporter.jobs.read.troubles import Origin
 
 LEAST_WAIT = 75.0
 """The seconds after which a wait counts against a client. A job that waits for the same reason is confirmed later."""

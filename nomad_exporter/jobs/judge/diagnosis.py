@@ -5,12 +5,13 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.conditions import BROKEN, Condition
 from nomad_exporter.jobs.judge.remedy import JobRemedy, advice_for, retry_for, with_retry
 from nomad_exporter.jobs.judge.texts import join_fragments
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Job, JobKey
-from nomad_exporter.jobs.read.troubles import Cause, Trouble
+from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.jobs.states import JobState
 
 _UNKNOWN_TROUBLE = Trouble(cause=Cause.UNKNOWN, group="")

@@ -2,23 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.conditions import RUNS_NOWHERE, Condition
-from nomad_exporter.jobs.judge.troubles import START_PATIENCE, crash_loops
+from nomad_exporter.jobs.judge.troubles import crash_loops
 from nomad_exporter.jobs.judge.verdict import LASTING_KINDS, JudgedJob
-from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
+from nomad_exporter.jobs.read.troubles import Phase, Trouble
 from nomad_exporter.jobs.states import REPAIR, REPLACEMENT, SECOND_READ, SLOW_START, JobState
 
 REPLACEMENT_START = 45.0
 """The seconds from the failure of an allocation until its first replacement should run."""
-
-WHILE_NOT_STARTING: Mapping[Cause | None, float] = {
-    Cause.TEMPLATE_WAITING: 0.0,
-    Cause.VOLUME_WAITING: 85.0,
-    Cause.PRESTART_WAITING: 145.0,
-}
-"""What is added to ``START_PATIENCE``. A prestart task may migrate a database, so it gets about five minutes in all."""
 
 
 def is_confirmed(judged: JudgedJob, read_at: float, *, is_autoscaled: bool = False) -> bool:
@@ -49,7 +41,8 @@ def _start_of_wait(judged: JudgedJob) -> float:
         return judged.since
     if verdict.state is JobState.NOT_STARTING and verdict.cause:
         # The state begins by Nomad's dates, which also count the time of an outage.
-        return max(judged.state_since, judged.first_failure + START_PATIENCE.get(verdict.cause, 0.0))
+        wait = verdict.cause.row.start_wait
+        return max(judged.state_since, judged.first_failure + (wait.normal if wait else 0.0))
     return judged.state_since
 
 
@@ -95,8 +88,9 @@ def _awaits_first_replacement(loop: Trouble, read_at: float) -> bool:
 
 def _patience(judged: JudgedJob, *, is_autoscaled: bool) -> float:
     verdict = judged.verdict
-    if verdict.state is JobState.NOT_STARTING:
-        return WHILE_NOT_STARTING.get(verdict.cause, REPAIR)
+    start_wait = verdict.cause.row.start_wait if verdict.cause else None
+    if verdict.state is JobState.NOT_STARTING and start_wait and start_wait.confirmation is not None:
+        return start_wait.confirmation
     if verdict.state is JobState.UNPLACEABLE:
         return _while_unplaceable(judged, is_autoscaled=is_autoscaled)
     if _may_catch_up(judged):
@@ -123,6 +117,7 @@ def _while_unplaceable(judged: JudgedJob, *, is_autoscaled: bool) -> float:
     if judged.job.kind not in LASTING_KINDS:
         return SLOW_START
     # The job still runs, and a client may be on its way: one that reboots, or one that an autoscaler adds.
-    if verdict.cause in EVICTIONS or is_autoscaled:
+    is_evicted = verdict.cause is not None and verdict.cause.row.is_eviction
+    if is_evicted or is_autoscaled:
         return SLOW_START if verdict.condition is Condition.FAULTY else REPAIR
     return verdict.state.row.wait

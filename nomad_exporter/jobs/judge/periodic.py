@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.judge.cron import next_launch
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.jobs.judge.runs import (
@@ -17,7 +18,7 @@ from nomad_exporter.jobs.judge.texts import format_time, join_fragments
 from nomad_exporter.jobs.judge.troubles import next_change
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Job, JobKey, Runs
-from nomad_exporter.jobs.read.troubles import Cause, Trouble
+from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.jobs.states import JobState
 
 LAUNCH_GRACE = 120.0

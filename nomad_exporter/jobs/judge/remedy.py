@@ -6,10 +6,10 @@ from collections.abc import Mapping
 from functools import partial
 from typing import NamedTuple
 
-from nomad_exporter.jobs.judge.causes import CAUSES, WhereToLook, advice_about
-from nomad_exporter.jobs.judge.errors import retry_advice
+from nomad_exporter.jobs.causes import WhereToLook
+from nomad_exporter.jobs.errors import CLIENT_ERRORS, TaskError, retry_advice
 from nomad_exporter.jobs.read.model import DeploymentStatus, Job, JobKey, JobKind
-from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, EVICTIONS, Phase, TaskError, Trouble
+from nomad_exporter.jobs.read.troubles import Phase, Trouble
 from nomad_exporter.jobs.states import RETRY_SEQUEL, JobState, Retry
 from nomad_exporter.output.reports.remedy import ANY_JOB, Remedy, nomad_arguments, nomad_command
 
@@ -88,7 +88,7 @@ class JobRemedy(NamedTuple):
         if trouble is None or not trouble.origin.allocation_id:
             return nomad_command("job status", self.key.id, region=region, options=options)
         allocation = trouble.origin.allocation_id[:SHORT_ID]
-        match CAUSES[trouble.cause].look:
+        match trouble.cause.row.look:
             case WhereToLook.LOGS:
                 options["task"] = trouble.task
                 # Nomad prints only one of the two logs at a time, and many containers log to stdout.
@@ -126,12 +126,20 @@ def with_retry(advice: str, retry: Retry) -> str:
     return advice.replace("{retry}", retry)
 
 
+def advice_about(trouble: Trouble) -> str:
+    """Return what to do about a trouble, or an empty text if its cause has no advice."""
+    if trouble.error:
+        return trouble.error.row.advice
+    row = trouble.cause.row
+    return row.advice_by_detail.get(trouble.detail, row.advice)
+
+
 def _about_cause(trouble: Trouble) -> str:
     advice = advice_about(trouble.to_repair)
     if trouble.placement:
         return f"{advice} {_AFTER_DRAIN}" if advice and trouble.is_client_ineligible else advice
     is_collected = trouble.origin.created and not trouble.origin.allocation_id
-    if is_collected and trouble.cause not in EVICTIONS:  # Another run would tell nothing about an eviction.
+    if is_collected and not trouble.cause.row.is_eviction:  # Another run would tell nothing about an eviction.
         return f"{_COLLECTED} {advice}".rstrip()
     return advice
 

@@ -11,9 +11,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
 from nomad_exporter.base.text import format_count, format_list, printable
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.conditions import RUNS_NOWHERE, Condition
 from nomad_exporter.jobs.judge import deployments
-from nomad_exporter.jobs.judge.causes import CAUSES, advice_about, describe_trouble
 from nomad_exporter.jobs.judge.deployments import (
     describe_deployment,
     is_stuck,
@@ -21,11 +21,16 @@ from nomad_exporter.jobs.judge.deployments import (
     update_expected_by,
 )
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
-from nomad_exporter.jobs.judge.remedy import JobRemedy
+from nomad_exporter.jobs.judge.remedy import JobRemedy, advice_about
 from nomad_exporter.jobs.judge.shortage import Shortage, has_counts, measure_shortage, wanted_groups
-from nomad_exporter.jobs.judge.texts import describe_disconnected, describe_queued, join_fragments, name_groups
+from nomad_exporter.jobs.judge.texts import (
+    describe_disconnected,
+    describe_queued,
+    describe_trouble,
+    join_fragments,
+    name_groups,
+)
 from nomad_exporter.jobs.judge.troubles import (
-    OUTSIDE_WAITS,
     crash_loops,
     diagnose_loops,
     failed_starts,
@@ -40,7 +45,7 @@ from nomad_exporter.jobs.judge.troubles import (
 )
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Job, JobKind
-from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
+from nomad_exporter.jobs.read.troubles import Phase, Trouble
 from nomad_exporter.jobs.states import SYSTEM_JOB_SEQUEL, JobState, Retry
 
 _HARMLESS_DEPLOYMENTS: Mapping[DeploymentStatus, JobState] = {
@@ -194,7 +199,7 @@ def _not_starting(inputs: _RuleInputs) -> Diagnosis | None:
     troubles = inputs.failed_starts
     if inputs.shortage.condition not in RUNS_NOWHERE and _is_rolling_update(inputs):
         # In a rolling update, the job's own deadlines say how long a new allocation may take.
-        troubles = [trouble for trouble in troubles if trouble.cause in OUTSIDE_WAITS]
+        troubles = [trouble for trouble in troubles if trouble.is_outside_wait]
     trouble = most_telling(troubles)
     if trouble is None:
         return None
@@ -229,13 +234,13 @@ def _system_job_runs_nowhere(inputs: _RuleInputs) -> Diagnosis:
     diagnosis = _missing_on_node(inputs) or _with_cause(inputs, JobState.NOT_RUNNING, "")
     diagnosis = diagnosis._replace(state=JobState.NOT_RUNNING)
     trouble = diagnosis.trouble
-    if trouble and trouble.cause in EVICTIONS:
+    if trouble and trouble.cause.row.is_eviction:
         return diagnosis
     if trouble and advice_about(trouble):
         return diagnosis._replace(advice=f"{advice_about(trouble)} {SYSTEM_JOB_SEQUEL}")
     if job.is_read and job.has_details and not job.has_failures and not job.missing_nodes:
         no_match = Trouble(cause=Cause.NO_MATCH, group=inputs.shortage.groups[0].name)
-        return Diagnosis(JobState.NOT_RUNNING, CAUSES[Cause.NO_MATCH].text, no_match)
+        return Diagnosis(JobState.NOT_RUNNING, Cause.NO_MATCH.row.text, no_match)
     explanation = diagnosis.explanation or "no client matches the job, or its allocations have failed"
     return Diagnosis(JobState.NOT_RUNNING, explanation, trouble, _SYSTEM_JOB_ADVICE)
 
@@ -246,7 +251,7 @@ def _missing_on_node(inputs: _RuleInputs) -> Diagnosis | None:
         return None
     troubles = troubles_of(job, job.groups)
     ended = [each for each in troubles if each.phase is Phase.GONE and each.origin.node_name in job.missing_nodes]
-    failure = most_telling(trouble for trouble in ended if trouble.cause not in EVICTIONS)
+    failure = most_telling(trouble for trouble in ended if not trouble.cause.row.is_eviction)
     stop = None if failure else most_telling(trouble for trouble in ended if trouble.cause is Cause.STOPPED)
     trouble = failure or stop
     explanation = join_fragments(_mention_missing_nodes(job), describe_trouble(trouble))
@@ -340,7 +345,7 @@ def _mention_version(inputs: _RuleInputs, diagnosis: Diagnosis) -> str:
     if deployment is None:
         return mention_new_version(inputs.job, trouble)
     # Nomad also opens a deployment to replace an evicted allocation. That deployment is not to blame.
-    is_evicted = diagnosis.state is JobState.UNPLACEABLE and trouble is not None and trouble.cause in EVICTIONS
+    is_evicted = diagnosis.state is JobState.UNPLACEABLE and trouble is not None and trouble.cause.row.is_eviction
     if is_evicted and deployment.status is DeploymentStatus.RUNNING:
         return ""
     return describe_deployment(deployment, is_stuck=is_stuck(deployment, inputs.now))

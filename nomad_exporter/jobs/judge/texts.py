@@ -1,4 +1,4 @@
-"""The pieces of which the texts about jobs are made: times, counts and reasons for failed placements."""
+"""The pieces of which the texts about jobs are made: times, counts and causes."""
 
 from __future__ import annotations
 
@@ -6,8 +6,9 @@ import time
 from collections.abc import Sequence
 
 from nomad_exporter.base.text import MAX_KNOWN, format_count, format_list, printable
-from nomad_exporter.jobs.judge.causes import describe_cause, placement_trouble
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.read.model import Group, Job
+from nomad_exporter.jobs.read.troubles import Origin, Trouble
 
 
 def format_time(timestamp: float) -> str:
@@ -49,7 +50,7 @@ def describe_queued(job: Job, groups: Sequence[Group]) -> str:
 def _describe_lack(job: Job, group: Group) -> str:
     if group.placement_reason is None and not job.has_details:
         return "the reason needs the capability read-job" if job.is_read_job_denied else "the reason was not read"
-    return describe_cause(placement_trouble(group))
+    return describe_cause(group.placement_trouble)
 
 
 def describe_disconnected(job: Job, groups: Sequence[Group]) -> str:
@@ -57,3 +58,20 @@ def describe_disconnected(job: Job, groups: Sequence[Group]) -> str:
     number = sum(group.disconnected for group in groups)
     where = "is on a disconnected client" if number == 1 else "are on disconnected clients"
     return f"{format_count(number, 'allocation')}{name_groups(job, groups)} {where}"
+
+
+def describe_trouble(trouble: Trouble | None) -> str:
+    """Return a fragment such as ``task app exited with code 1``, or an empty text if no allocation shows a cause."""
+    if trouble is None or trouble.cause is Cause.UNKNOWN or trouble.origin == Origin():
+        return ""
+    return describe_cause(trouble)
+
+
+def describe_cause(trouble: Trouble) -> str:
+    """Return the text of a trouble's cause, together with its error."""
+    task = f"task {trouble.task}" if trouble.task else "an allocation"
+    text = trouble.cause.row.text
+    if trouble.error:
+        row = trouble.error.row
+        text = row.text if row.is_whole_cause else f"{text}, because {row.text}"
+    return printable(text.format(task=task, detail=trouble.detail, node=trouble.origin.node_name))

@@ -3,36 +3,15 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from itertools import chain
 
-from nomad_exporter.jobs.judge.causes import describe_trouble, placement_trouble
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis
-from nomad_exporter.jobs.judge.texts import format_time
+from nomad_exporter.jobs.judge.texts import describe_trouble, format_time
 from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job
-from nomad_exporter.jobs.read.troubles import (
-    DEFAULT_HEALTHY_DEADLINE,
-    EVICTIONS,
-    PLANNING_GRACE,
-    Cause,
-    Phase,
-    Trouble,
-)
+from nomad_exporter.jobs.read.troubles import DEFAULT_HEALTHY_DEADLINE, PLANNING_GRACE, Phase, Trouble
 from nomad_exporter.jobs.states import JobState
-
-START_PATIENCE: Mapping[Cause, float] = {
-    Cause.TEMPLATE_WAITING: 60.0,
-    Cause.PRESTART_WAITING: 120.0,
-    Cause.VOLUME_WAITING: 120.0,
-    Cause.PREVIOUS_ALLOCATION: 120.0,
-}
-"""For how many seconds an allocation may wait for one of these causes before it counts as not starting."""
-
-OUTSIDE_WAITS = (Cause.TEMPLATE_WAITING, Cause.VOLUME_WAITING)
-"""The waits for something outside the job. They are reported even during a rolling update, and for batch jobs."""
-
-DEFAULT_START_PATIENCE = DEFAULT_HEALTHY_DEADLINE
-"""For how many seconds an allocation may wait for anything else."""
 
 NEW_VERSION_SECONDS = 600.0
 """If a task begins to fail within so many seconds of a new version, the message mentions that version."""
@@ -113,7 +92,8 @@ def _start_expected_by(trouble: Trouble) -> float:
         return math.inf
     if trouble.postponed_until:
         return trouble.last_change
-    return trouble.last_change + START_PATIENCE.get(trouble.cause, DEFAULT_START_PATIENCE)
+    wait = trouble.cause.row.start_wait
+    return trouble.last_change + (wait.normal if wait else DEFAULT_HEALTHY_DEADLINE)
 
 
 def most_telling(troubles: Iterable[Trouble]) -> Trouble | None:
@@ -127,12 +107,14 @@ def _how_telling(trouble: Trouble) -> tuple[bool, float, str, str]:
 
 def why_queued(job: Job, queued: list[Group]) -> Trouble:
     """Return the cause for which these groups wait for a client: what has evicted them, or else what is lacking."""
+    evictions = [trouble for trouble in troubles_of(job, queued) if trouble.cause.row.is_eviction]
     # Nomad does not move the allocations of system and sysbatch jobs to other nodes. So the drain or the loss of one
     # node cannot be the reason why an allocation is queued on another node.
-    evictions = {Cause.PREEMPTED} if job.type in ("system", "sysbatch") else EVICTIONS
-    eviction = most_telling(trouble for trouble in troubles_of(job, queued) if trouble.cause in evictions)
+    if job.type in ("system", "sysbatch"):
+        evictions = [trouble for trouble in evictions if trouble.cause is Cause.PREEMPTED]
+    eviction = most_telling(evictions)
     group = next((group for group in queued if group.placement_reason), queued[0])
-    placement = placement_trouble(group)
+    placement = group.placement_trouble
     if eviction and eviction.cause is Cause.STOPPED:
         return eviction.with_placement(placement)
     return eviction or placement

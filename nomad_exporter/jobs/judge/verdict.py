@@ -8,12 +8,13 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from nomad_exporter.base.text import printable
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.judge.remedy import JobRemedy
 from nomad_exporter.jobs.judge.texts import join_fragments
 from nomad_exporter.jobs.read.check_results import NO_CHECKS, JobChecks
 from nomad_exporter.jobs.read.model import Job, JobKey, JobKind, Jobs, Meta
-from nomad_exporter.jobs.read.troubles import Cause, Trouble
+from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.jobs.states import JobState
 from nomad_exporter.output.reports.remedy import Remedy
 

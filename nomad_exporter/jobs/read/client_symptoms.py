@@ -11,7 +11,8 @@ from enum import Enum, auto
 
 from msgspec import Struct
 
-from nomad_exporter.jobs.read.troubles import Origin, TaskError
+from nomad_exporter.jobs.errors import TaskError
+from nomad_exporter.jobs.read.troubles import Origin
 
 FAILURE_SECONDS = 1800.0
 """For how long a failure counts against its client."""

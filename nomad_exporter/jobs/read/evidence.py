@@ -7,13 +7,15 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
+from nomad_exporter.jobs.causes import Cause, PlacementReason
+from nomad_exporter.jobs.errors import TaskError
 from nomad_exporter.jobs.read.client_symptoms import ClientSymptom, Wait
 from nomad_exporter.jobs.read.endpoints.allocations import Allocation, Allocations, Task
 from nomad_exporter.jobs.read.endpoints.specification import Specification
 from nomad_exporter.jobs.read.endpoints.task_groups import Lifecycle
 from nomad_exporter.jobs.read.known_images import with_image_of_stable_version, with_known_image
-from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Group, PlacementReason
-from nomad_exporter.jobs.read.troubles import PLANNING_GRACE, Cause, Phase, TaskError, Trouble
+from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Group
+from nomad_exporter.jobs.read.troubles import PLANNING_GRACE, Phase, Trouble
 
 LOOP_FAILURES = 2
 """So many failures of a task, between which it has not run well, are a crash loop."""

@@ -6,6 +6,7 @@ from collections.abc import Container, Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from nomad_exporter.jobs.causes import PlacementReason
 from nomad_exporter.jobs.read.details import RegionDetails
 from nomad_exporter.jobs.read.endpoints.allocations import Allocations, allocations_request
 from nomad_exporter.jobs.read.endpoints.job_list import JobList, ListedJob
@@ -13,7 +14,7 @@ from nomad_exporter.jobs.read.endpoints.scale import Scale, scale_request
 from nomad_exporter.jobs.read.endpoints.specification import Specification, specification_request
 from nomad_exporter.jobs.read.evidence import has_failed_pull, has_silent_wait, needs_specification
 from nomad_exporter.jobs.read.facts import NO_FACTS, FactKind, Facts, read_missing_facts, refresh_facts
-from nomad_exporter.jobs.read.model import DeploymentStatus, JobKey, JobKind, PlacementReason
+from nomad_exporter.jobs.read.model import DeploymentStatus, JobKey, JobKind
 from nomad_exporter.jobs.read.options import EligibleNodes
 from nomad_exporter.jobs.read.outcomes import has_mixed_results, launch_time
 from nomad_exporter.jobs.read.run_lists import KINDS_WITH_RUNS, RunLists

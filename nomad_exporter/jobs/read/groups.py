@@ -7,14 +7,15 @@ from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace
 
+from nomad_exporter.jobs.causes import Cause, PlacementReason
 from nomad_exporter.jobs.read.answers import Answers
 from nomad_exporter.jobs.read.endpoints.allocations import Allocation
 from nomad_exporter.jobs.read.endpoints.fields import shown
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob, Summary
 from nomad_exporter.jobs.read.endpoints.scale import GroupScale, Scale
 from nomad_exporter.jobs.read.evidence import with_evidence
-from nomad_exporter.jobs.read.model import Group, JobKind, PlacementReason
-from nomad_exporter.jobs.read.troubles import Cause, Trouble
+from nomad_exporter.jobs.read.model import Group, JobKind
+from nomad_exporter.jobs.read.troubles import Trouble
 
 _NO_ALLOCATIONS = Summary()
 

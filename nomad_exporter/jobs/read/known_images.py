@@ -9,8 +9,9 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
+from nomad_exporter.jobs.errors import TaskError
 from nomad_exporter.jobs.read.model import Job
-from nomad_exporter.jobs.read.troubles import Phase, TaskError, Trouble
+from nomad_exporter.jobs.read.troubles import Phase, Trouble
 
 _IF_KNOWN: Mapping[TaskError | None, TaskError] = {
     None: TaskError.KNOWN_IMAGE_FAILED,

@@ -14,9 +14,11 @@ from typing import Any, NamedTuple
 
 from msgspec import Struct
 
+from nomad_exporter.jobs.causes import Cause, PlacementReason
+from nomad_exporter.jobs.errors import TaskError
 from nomad_exporter.jobs.read.check_results import Provider, RegionChecks
 from nomad_exporter.jobs.read.client_symptoms import ClientSymptom, StartsByNode
-from nomad_exporter.jobs.read.troubles import TaskError, Trouble
+from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.nomad.failures import Failure
 
 Meta = tuple[tuple[str, str], ...]
@@ -52,24 +54,6 @@ class JobKind(StrEnum):
     """A job of the type ``batch`` or ``sysbatch`` that runs once."""
     PERIODIC = "periodic"
     PARAMETERIZED = "parameterized"
-
-
-class PlacementReason(StrEnum):
-    """Why Nomad finds no client for an allocation. Nomad's own texts quote the job's constraints, and are not kept."""
-
-    CPU = "cpu"
-    MEMORY = "memory"
-    DISK = "disk"
-    MAX_ALLOCS = "max_allocs"
-    NETWORK = "network"
-    DEVICE = "device"
-    QUOTA = "quota"
-    DRIVER = "driver"
-    VOLUME = "volume"
-    FEATURE = "feature"
-    CONSTRAINT = "constraint"
-    NO_NODES = "no_nodes"
-    UNKNOWN = "unknown"
 
 
 class Group(Struct, frozen=True, kw_only=True, gc=False):
@@ -108,6 +92,12 @@ class Group(Struct, frozen=True, kw_only=True, gc=False):
     """Why allocations do not work. An allocation that has ended stays here until something takes its place."""
     is_drained: bool = False
     """Whether the group of a system job runs nowhere only because its clients were drained."""
+
+    @property
+    def placement_trouble(self) -> Trouble:
+        """Why Nomad finds no client for the queued allocations."""
+        cause = self.placement_reason.row if self.placement_reason else Cause.UNKNOWN
+        return Trouble(cause=cause, group=self.name, error=self.placement_error, detail=self.csi_plugin)
 
 
 class DeploymentStatus(StrEnum):

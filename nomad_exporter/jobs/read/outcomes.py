@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.read.endpoints.allocations import Allocation, Allocations
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob, Summary
 from nomad_exporter.jobs.read.evidence import of_whole_allocation, trouble_of
 from nomad_exporter.jobs.read.model import Ending, Outcome
-from nomad_exporter.jobs.read.troubles import Cause
 
 _RUN_ID = re.compile(r"/periodic-([0-9]{1,11})\Z")
 

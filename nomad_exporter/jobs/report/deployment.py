@@ -10,16 +10,16 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple
 
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.conditions import Condition
-from nomad_exporter.jobs.judge.causes import describe_trouble
 from nomad_exporter.jobs.judge.patience import is_confirmed
 from nomad_exporter.jobs.judge.remedy import JobRemedy, advice_for
-from nomad_exporter.jobs.judge.texts import describe_queued, format_time, join_fragments
+from nomad_exporter.jobs.judge.texts import describe_queued, describe_trouble, format_time, join_fragments
 from nomad_exporter.jobs.judge.troubles import why_queued
 from nomad_exporter.jobs.judge.verdict import LASTING_KINDS
 from nomad_exporter.jobs.read.evidence import why_version_failed
 from nomad_exporter.jobs.read.model import DeploymentStatus, JobKind
-from nomad_exporter.jobs.read.troubles import Cause, Trouble
+from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.jobs.report.doubt import Doubt, explain, with_note
 from nomad_exporter.jobs.report.entries import job_report, trouble_details
 from nomad_exporter.jobs.report.progress import (
@@ -37,7 +37,7 @@ from nomad_exporter.output.reports.report import OK_REASON, CheckState, Report
 RESULT_SECONDS = 5.0
 """How long the failure of a batch job must stand. Nomad can call a job dead for a moment before it plans a retry."""
 
-_SLOW_STARTS = (Cause.PREVIOUS_ALLOCATION, Cause.PRESTART_WAITING, Cause.VOLUME_WAITING, Cause.UNKNOWN)
+_SLOW_STARTS = frozenset(cause for cause in Cause if cause.row.is_normal_work and not cause.row.is_eviction)
 """The causes of a start that is slow, but has no error. The job's deadlines may allow for it, so the check waits on."""
 
 _NOT_ROLLED_OUT_ADVICE = (

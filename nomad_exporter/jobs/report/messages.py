@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from nomad_exporter.base.text import format_list, list_known
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.judge.check_gaps import OMISSIONS
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import DeploymentStatus
-from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.jobs.report.entries import gap_report, job_name
 from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.jobs.report.survey import Aspect, Survey

@@ -9,6 +9,7 @@ from urllib.parse import urlencode
 from nomad_exporter.agents.judge.quorum.remedies import absent_voters
 from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.base.text import format_count, format_list, truncate
+from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import FailureReason
@@ -18,7 +19,6 @@ from nomad_exporter.problems.alerts.texts import TEMPLATES_STOP
 from nomad_exporter.problems.finders.nodes import count_nodes
 from nomad_exporter.problems.kinds import MISSING_NODES, Kind
 from nomad_exporter.problems.problem import MAX_NAME_LENGTH, ExportedProblem, Problem
-from nomad_exporter.problems.traits import FaultyPart
 
 _USUAL_OUTAGE_REMEDY = (
     "Restart no server that responds on its own machine. First look: `nomad server members` on each server's machine. "

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from nomad_exporter.agents.gossip import guess_member
+from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Member
@@ -17,7 +18,7 @@ from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import FaultyPart, Severity
+from nomad_exporter.problems.traits import Severity
 
 
 class AlertSubject(NamedTuple):

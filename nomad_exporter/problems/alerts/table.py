@@ -11,6 +11,7 @@ from dataclasses import KW_ONLY, dataclass, replace
 from enum import StrEnum, auto
 from typing import Literal, NamedTuple
 
+from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.alerts import conditions as when
 from nomad_exporter.problems.alerts import subjects as about
@@ -20,7 +21,7 @@ from nomad_exporter.problems.alerts.premises import Lack
 from nomad_exporter.problems.finders.nodes import MAINTENANCE_SECONDS
 from nomad_exporter.problems.kinds import DEPENDENCIES, MISSING_NODES, OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import FaultyPart, Severity
+from nomad_exporter.problems.traits import Severity
 
 CanSee = Callable[[Context, RegionKey], bool]
 

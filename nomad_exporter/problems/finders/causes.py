@@ -10,8 +10,9 @@ from typing import NamedTuple
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.judge.quorum.evidence import NO_RESPONSE_YET
 from nomad_exporter.agents.judge.reasons import LEADERLESS_REASONS, VerdictReason
-from nomad_exporter.jobs.read.model import Backlog, PlacementReason
-from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, Cause
+from nomad_exporter.jobs.causes import Cause, FaultyPart, PlacementReason
+from nomad_exporter.jobs.errors import CLIENT_ERRORS
+from nomad_exporter.jobs.read.model import Backlog
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import LOCKED_OUT, FailureReason
 from nomad_exporter.problems.finders.scheduler import is_held_up, last_backlog
@@ -19,7 +20,7 @@ from nomad_exporter.problems.kinds import MISSING_NODES, OUTAGES, SHORT_OF_SERVE
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.problems.traits import FaultyPart, Severity
+from nomad_exporter.problems.traits import Severity
 
 NOTICE_SECONDS = 120.0
 """How long after the loss of an allocation the list of nodes may first show the loss of its node."""

@@ -12,9 +12,9 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list, printable, truncate
-from nomad_exporter.jobs.judge.errors import ERRORS, describe_error, retry_advice
+from nomad_exporter.jobs.errors import REGISTRY_ERRORS, VAULT_ERRORS, TaskError, describe_error, retry_advice
 from nomad_exporter.jobs.read.client_symptoms import SEVERAL_JOBS
-from nomad_exporter.jobs.read.troubles import REGISTRY_ERRORS, VAULT_ERRORS, TaskError, Trouble
+from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import NO_REMEDY, Remedy
 from nomad_exporter.problems.kinds import Kind
@@ -96,7 +96,7 @@ def _problem(region: RegionKey, kind: Kind, affected_jobs: Sequence[_AffectedJob
         (affected.problem for affected in affected_jobs if affected.error is newest.error), key=lambda each: each.name
     )
     of_example = example.remedy or NO_REMEDY
-    advice = f"{ERRORS[newest.error].advice} {retry_advice(newest.error)}".rstrip()
+    advice = f"{newest.error.row.advice} {retry_advice(newest.error)}".rstrip()
     return Problem(
         kind=kind,
         region=region,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from nomad_exporter.base.text import format_list, truncate
-from nomad_exporter.jobs.judge.errors import ERRORS, ErrorRow
+from nomad_exporter.jobs.errors import ErrorRow
 from nomad_exporter.jobs.judge.remedy import SHORT_ID
 from nomad_exporter.nodes.judge.texts import exclusion_advice
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command
@@ -30,7 +30,7 @@ def _problem(client: FailingClient) -> Problem:
     region = client.evidence.region
     node = client.judged.node
     fault = client.fault
-    row = ERRORS[fault.error] if fault.error else _HANG
+    row = fault.error.row if fault.error else _HANG
     jobs = format_list([truncate(str(key), MAX_NAME_LENGTH) for key in fault.jobs])
     evidence = f"Nomad calls the client ready, but allocations of {jobs} have had this fault there."
     key, origin = fault.example

@@ -14,7 +14,6 @@ from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.texts import name_namespaces
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.model import Capability, Deployment, DeploymentStatus, JobKind, Jobs
-from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.jobs.states import Concern, JobState
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason, failure_remedy
@@ -39,15 +38,6 @@ _BY_CONDITION: Mapping[Condition, Kind] = {
 }
 
 _BY_CONCERN: Mapping[Concern, Kind] = {concern: Kind[concern.name] for concern in Concern}
-
-_CAUSES_IN_NORMAL_WORK = (
-    None,
-    Cause.UNKNOWN,
-    Cause.STOPPED,
-    Cause.PRESTART_WAITING,
-    Cause.VOLUME_WAITING,
-    Cause.PREVIOUS_ALLOCATION,
-)
 
 _UNDER_WAY = (DeploymentStatus.RUNNING, DeploymentStatus.AWAITING_PROMOTION)
 
@@ -234,7 +224,7 @@ def _job_problem(kind: Kind, region: RegionKey, judged: JudgedJob, since: Since,
 def _may_be_normal_work(judged: JudgedJob) -> bool:
     """Return whether a job may only lack allocations because it is started, deployed, scaled or moved."""
     verdict = judged.verdict
-    if verdict.state.row.is_normal_work or verdict.cause in _CAUSES_IN_NORMAL_WORK:
+    if verdict.state.row.is_normal_work or verdict.cause is None or verdict.cause.row.is_normal_work:
         return True
     return judged.job.deployment is not None and judged.job.deployment.status in _UNDER_WAY
 

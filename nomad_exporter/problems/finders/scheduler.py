@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list, truncate
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import EVALUATIONS_LIMIT, STALL_SECONDS, Backlog
-from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.jobs.states import JobState
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import Remedy, nomad_command

@@ -13,12 +13,13 @@ from dataclasses import replace
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import printable
+from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.problem import ExportedProblem, PendingAllClear, Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.record.exported import title_of
-from nomad_exporter.problems.traits import FaultyPart, Severity
+from nomad_exporter.problems.traits import Severity
 
 SETTLE = 90.0
 """The seconds from the repair of a whole fault to its all-clear. The symptoms that it holds back end in this time."""

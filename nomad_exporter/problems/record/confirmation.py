@@ -11,12 +11,14 @@ from collections import defaultdict
 from collections.abc import Container, Sequence
 from dataclasses import replace
 
-from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, Phase
+from nomad_exporter.jobs.causes import FaultyPart
+from nomad_exporter.jobs.errors import CLIENT_ERRORS
+from nomad_exporter.jobs.read.troubles import Phase
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, ProblemKey
-from nomad_exporter.problems.traits import FaultyPart, Severity
+from nomad_exporter.problems.traits import Severity
 
 TOGETHER = 60.0
 """Problems with the same fault that begin within so many seconds are one incident, such as the loss of a rack."""

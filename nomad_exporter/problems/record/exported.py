@@ -6,13 +6,13 @@ from collections import defaultdict
 from collections.abc import Sequence
 
 from nomad_exporter.base.text import format_list, printable, truncate
-from nomad_exporter.jobs.read.troubles import Cause
+from nomad_exporter.jobs.causes import Cause, FaultyPart
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import DEPENDENCIES, Kind
 from nomad_exporter.problems.problem import MAX_JOBS, MAX_NAME_LENGTH, ExportedProblem, Problem, ProblemKey
 from nomad_exporter.problems.record.recurrence import AGAIN, tell_returns
-from nomad_exporter.problems.traits import FaultyPart, Severity
+from nomad_exporter.problems.traits import Severity
 
 MAX_RETURNS = 10
 """The highest number of returns that a summary states. Each other summary is a new series."""

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.jobs.read.troubles import Cause
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.problems.kinds import OUTAGES, SILENCES, Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Severity

@@ -6,7 +6,7 @@ from collections.abc import Hashable, Sequence
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count, format_list, truncate
-from nomad_exporter.jobs.judge.causes import describe_trouble
+from nomad_exporter.jobs.judge.texts import describe_trouble
 from nomad_exporter.problems.kinds import NOT_MONITORED, Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.recurrence import AGAIN

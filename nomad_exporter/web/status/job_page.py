@@ -9,9 +9,8 @@ from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.jobs.events import about_job
-from nomad_exporter.jobs.judge.causes import describe_trouble
 from nomad_exporter.jobs.judge.deployments import describe_deployment
-from nomad_exporter.jobs.judge.texts import describe_queued, format_time, join_fragments
+from nomad_exporter.jobs.judge.texts import describe_queued, describe_trouble, format_time, join_fragments
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.check_results import GroupChecks
 from nomad_exporter.jobs.read.model import Group, Job, JobKind, PeriodicSchedule, Runs

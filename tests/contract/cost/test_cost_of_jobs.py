@@ -14,6 +14,7 @@ import pytest
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.app.job_subjects import REFRESH_INTERVALS, job_subjects
 from nomad_exporter.app.node_subject import node_subject
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.checks.options import CheckOptions
 from nomad_exporter.jobs.checks.source import read_checks
 from nomad_exporter.jobs.conditions import BROKEN
@@ -24,7 +25,6 @@ from nomad_exporter.jobs.read.fact_kinds import SCALE_REFRESHES
 from nomad_exporter.jobs.read.model import JobKey, Jobs
 from nomad_exporter.jobs.read.session import MAX_SINGLE_REQUESTS
 from nomad_exporter.jobs.read.source import JobOptions, read_jobs
-from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.jobs.states import JobState
 from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.nomad.agent import RegionKey

@@ -3,8 +3,8 @@
 import pytest
 
 from nomad_exporter.agents.judge.reasons import LAST_RESORT, OUTAGE_RECOVERY_GUIDE
+from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.traits import FaultyPart
 from tests.contract.dashboards.problem_series import EAST, of_job, of_kind, problem, selector
 from tests.support.dashboards import assert_results, queries, readings, with_letters
 

@@ -14,7 +14,7 @@ import pytest
 import requests
 
 from nomad_exporter.cli.init import job as init_job
-from nomad_exporter.jobs.read.troubles import Cause
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.states import JobState
 from nomad_exporter.problems.kinds import Kind
 from tests.support.waiting import PROCESS_PATIENCE

@@ -2,9 +2,9 @@
 
 import pytest
 
+from nomad_exporter.jobs.errors import TaskError
 from nomad_exporter.jobs.judge.brief import tell_briefly
 from nomad_exporter.jobs.read.endpoints.task_errors import classify_error
-from nomad_exporter.jobs.read.troubles import TaskError
 from tests.support.stack import Stack, recordings
 
 PULL = "the image of task app could not be pulled on"

@@ -5,10 +5,11 @@ from __future__ import annotations
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
+from nomad_exporter.jobs.causes import PlacementReason
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.jobs.metrics import JOBS_PER_HOUR, job_metrics
 from nomad_exporter.jobs.read.endpoints.job_list import JOBS_LIMIT
-from nomad_exporter.jobs.read.model import Capability, JobKey, Jobs, Obstacle, PlacementReason
+from nomad_exporter.jobs.read.model import Capability, JobKey, Jobs, Obstacle
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.output.metrics.lines import render_table

@@ -2,8 +2,7 @@
 
 import pytest
 
-from nomad_exporter.jobs.read.troubles import Cause
-from nomad_exporter.problems.faults import _OF_CAUSES, fault_of
+from nomad_exporter.problems.faults import fault_of
 from tests.support.node_lists import REGION, down, judged, node, with_docker_down
 from tests.support.situations import problems_of
 
@@ -21,7 +20,3 @@ def test_problem_of_a_node_names_the_part_at_fault(troubled, fault):
     [problem] = problems_of(nodes={REGION: judged(troubled)})
 
     assert fault_of(problem) == fault
-
-
-def test_every_cause_of_a_broken_job_has_a_part_at_fault():
-    assert set(_OF_CAUSES) == set(Cause), "add a row to _OF_CAUSES in problems/faults.py"

@@ -11,9 +11,10 @@ from collections.abc import Mapping
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models.dashboard import Panel
 
+from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.problems.kinds import DEPENDENCIES, OUTAGES, SHORT_OF_SERVERS, Kind
 from nomad_exporter.problems.metrics import PROBLEMS
-from nomad_exporter.problems.traits import NEVER, FaultyPart
+from nomad_exporter.problems.traits import NEVER
 from tools.dashboards.panels.graphs import all_but_highest, highest, timeline
 from tools.dashboards.queries import (
     AGENT,

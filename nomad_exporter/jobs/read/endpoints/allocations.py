@@ -13,6 +13,7 @@ from msgspec import Struct
 from msgspec.json import Decoder
 from msgspec.structs import replace
 
+from nomad_exporter.jobs.errors import CLIENT_ERRORS, TaskError
 from nomad_exporter.jobs.read.client_symptoms import ClientSymptom, Wait, newest_client_symptoms
 from nomad_exporter.jobs.read.endpoints.allocation_lists import AllocationEntry
 from nomad_exporter.jobs.read.endpoints.fields import (
@@ -38,7 +39,7 @@ from nomad_exporter.jobs.read.endpoints.task_events import (
     was_killed,
 )
 from nomad_exporter.jobs.read.session import JobRequest
-from nomad_exporter.jobs.read.troubles import CLIENT_ERRORS, Origin, TaskError
+from nomad_exporter.jobs.read.troubles import Origin
 from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.reply import Reply
 

@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
+from nomad_exporter.jobs.causes import PlacementReason
+from nomad_exporter.jobs.errors import TaskError
 from nomad_exporter.jobs.read.endpoints.fields import shown
-from nomad_exporter.jobs.read.model import PlacementReason
-from nomad_exporter.jobs.read.troubles import TaskError
 
 
 class PlacementMetrics(Struct, gc=False, rename="pascal"):

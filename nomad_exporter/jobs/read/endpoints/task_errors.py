@@ -7,7 +7,7 @@ import zlib
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from nomad_exporter.jobs.read.troubles import TaskError
+from nomad_exporter.jobs.errors import TaskError
 
 TEXT_LIMIT = 2000
 """How many characters of an error are examined."""

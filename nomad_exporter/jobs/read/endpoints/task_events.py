@@ -18,10 +18,12 @@ from typing import Annotated, NamedTuple
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from nomad_exporter.jobs.causes import CONSUL_KEY, CONSUL_SERVICE, Cause
+from nomad_exporter.jobs.errors import TaskError
 from nomad_exporter.jobs.read.client_symptoms import Wait
 from nomad_exporter.jobs.read.endpoints.fields import Count, Name, Nanoseconds, to_seconds
 from nomad_exporter.jobs.read.endpoints.task_errors import Classified, classify_error
-from nomad_exporter.jobs.read.troubles import CONSUL_KEY, CONSUL_SERVICE, Cause, Origin, TaskError
+from nomad_exporter.jobs.read.troubles import Origin
 
 EVENTS_LIMIT = 100
 """The maximum number of events of a task. Nomad keeps ten."""

@@ -3,9 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
+from nomad_exporter.jobs.causes import PlacementReason
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.jobs.judge.brief import remedy_with_stable_command, tell_briefly
-from nomad_exporter.jobs.read.model import Ending, Jobs, Outcome, PlacementReason
+from nomad_exporter.jobs.read.model import Ending, Jobs, Outcome
 from nomad_exporter.jobs.read.troubles import Origin
 from tests.support.job_facts import KEY, NOON, batch, deployment, group, loop, periodic, runs, service, trouble
 

@@ -6,6 +6,7 @@ import pytest
 from msgspec import structs
 
 from nomad_exporter.agents.judge.tone import Tone
+from nomad_exporter.jobs.causes import PlacementReason
 from nomad_exporter.jobs.differences import compare_jobs
 from nomad_exporter.jobs.judge.check_gaps import OMISSIONS
 from nomad_exporter.jobs.judge.one_job import judge_job
@@ -17,7 +18,7 @@ from nomad_exporter.jobs.read.check_results import (
     Provider,
     RegionChecks,
 )
-from nomad_exporter.jobs.read.model import PlacementReason, SilentAllocations
+from nomad_exporter.jobs.read.model import SilentAllocations
 from nomad_exporter.jobs.report.answer import report_jobs
 from nomad_exporter.jobs.report.output import jobs_to_dict
 from nomad_exporter.jobs.report.selection import select_jobs

@@ -8,17 +8,10 @@ import shlex
 import pytest
 from msgspec.structs import replace
 
-from nomad_exporter.jobs.judge.causes import CAUSES, PLACEMENT_CAUSES
+from nomad_exporter.jobs.causes import Cause, PlacementReason
 from nomad_exporter.jobs.judge.one_job import judge_job
-from nomad_exporter.jobs.read.model import (
-    Ending,
-    JobKey,
-    Outcome,
-    PeriodicSchedule,
-    PlacementReason,
-    SilentAllocations,
-)
-from nomad_exporter.jobs.read.troubles import Cause, Phase
+from nomad_exporter.jobs.read.model import Ending, JobKey, Outcome, PeriodicSchedule, SilentAllocations
+from nomad_exporter.jobs.read.troubles import Phase
 from nomad_exporter.jobs.states import JobState
 from tests.support.job_facts import (
     HOUR,
@@ -530,11 +523,6 @@ def test_situation(job, expected):
 def test_every_state_has_a_situation():
     states = {judge_job(job, NOW).state for job, _ in SITUATIONS.values()}
     assert states == set(JobState) - {JobState.CHECKS_FAILING}  # That state has its table in test_checks.py.
-
-
-def test_every_cause_and_every_reason_for_a_failed_placement_has_a_text():
-    assert list(CAUSES) == list(Cause)
-    assert set(PLACEMENT_CAUSES) == set(PlacementReason)
 
 
 @pytest.mark.parametrize(

@@ -7,6 +7,7 @@ import random
 
 import pytest
 
+from nomad_exporter.jobs.causes import Cause, PlacementReason
 from nomad_exporter.jobs.conditions import BROKEN, Condition
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.verdict import LASTING_KINDS
@@ -21,11 +22,10 @@ from nomad_exporter.jobs.read.model import (
     JobKind,
     Outcome,
     PeriodicSchedule,
-    PlacementReason,
     Runs,
     SilentAllocations,
 )
-from nomad_exporter.jobs.read.troubles import Cause, Origin, Phase
+from nomad_exporter.jobs.read.troubles import Origin, Phase
 from nomad_exporter.jobs.states import JobState
 from tests.support.job_facts import HOUR, MINUTE, NOON, deployment, trouble
 

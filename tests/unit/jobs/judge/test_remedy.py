@@ -7,10 +7,12 @@ import json
 import pytest
 from msgspec.structs import replace
 
+from nomad_exporter.jobs.causes import CONSUL_KEY, Cause
+from nomad_exporter.jobs.errors import TaskError
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.remedy import advice_for, retry_for
 from nomad_exporter.jobs.read.model import Ending, JobKey, Outcome
-from nomad_exporter.jobs.read.troubles import CONSUL_KEY, Cause, Origin, Phase, TaskError, Trouble
+from nomad_exporter.jobs.read.troubles import Origin, Phase, Trouble
 from nomad_exporter.jobs.states import JobState, Retry
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from tests.support.job_facts import HOUR, NOON, batch, deployment, group, parameterized, periodic, runs, service, system

@@ -8,8 +8,9 @@ import pytest
 from msgspec import structs
 
 from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.read.model import Group
-from nomad_exporter.jobs.read.troubles import Cause, Origin, Trouble
+from nomad_exporter.jobs.read.troubles import Origin, Trouble
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.reply import Reply

@@ -6,8 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.jobs.causes import PlacementReason
 from nomad_exporter.jobs.judge.region import GapReason
-from nomad_exporter.jobs.read.model import EVALUATIONS_LIMIT, STALL_SECONDS, Backlog, PlacementReason
+from nomad_exporter.jobs.read.model import EVALUATIONS_LIMIT, STALL_SECONDS, Backlog
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.finders.scheduler import OLDER_FAULT_SECONDS

@@ -5,8 +5,9 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
+from nomad_exporter.jobs.causes import PlacementReason
 from nomad_exporter.jobs.judge.region import GapReason
-from nomad_exporter.jobs.read.model import DeploymentStatus, Ending, Outcome, PlacementReason
+from nomad_exporter.jobs.read.model import DeploymentStatus, Ending, Outcome
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.kinds import Kind

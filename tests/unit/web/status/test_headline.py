@@ -7,9 +7,10 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.agents.judge.tone import Tone
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.jobs.read.model import Capability, Ending, Group, Outcome
-from nomad_exporter.jobs.read.troubles import Cause, Origin, Trouble
+from nomad_exporter.jobs.read.troubles import Origin, Trouble
 from nomad_exporter.nodes.read.node import Drain
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason

@@ -8,8 +8,9 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
+from nomad_exporter.jobs.causes import PlacementReason
 from nomad_exporter.jobs.judge.region import GapReason
-from nomad_exporter.jobs.read.model import Capability, Group, JobKind, PeriodicSchedule, PlacementReason
+from nomad_exporter.jobs.read.model import Capability, Group, JobKind, PeriodicSchedule
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_sim.options import Options
 from tests.simulation.incidents.demo import SimulatedDemo
