@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from msgspec import structs
 
@@ -145,8 +145,23 @@ class PollGroup(Enum):
         return not is_only_client
 
 
-def _ignore(_: object) -> None:
-    """Do nothing."""
+class PollReport(NamedTuple):
+    """What a recorded poll of an agent has changed or shown. Its receiver decides what follows from that."""
+
+    agent: Agent
+    events: Sequence[Event]
+    is_routine: bool
+    """Whether the poll has no events, and tells nothing that a verdict needs at once."""
+    behind: Sequence[Agent]
+    """The servers that seem behind their leader, or may still be catching up."""
+    has_returned: bool
+    """Whether the agent responds or reaches a leader again, and may be another process than before."""
+    has_membership_changed: bool
+    """Whether the agent's cluster has other agents than before, or other servers that respond."""
+    changed_regions: Sequence[RegionKey]
+    """The regions that the agent has joined or left as a server."""
+    accepted_token: tuple[RegionKey, Secret] | None
+    """The token that an agent with ACLs has just accepted, and the agent's region."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -158,8 +173,6 @@ class Poller:
     """Returns the transport to an agent, or None if a reload has removed or changed the agent."""
     tokens: Tokens
     """Knows how long the exporter's tokens are valid, and whether they may do too much."""
-    do_clients_lack: Callable[[Agent, str, Secret], bool] = lambda *_: False
-    """Returns whether the discovered clients of a region still lack the token that an agent has accepted."""
     clock: Clock
     seconds: float
     """The timeout of one poll."""
@@ -171,19 +184,8 @@ class Poller:
     """Whether thousands of clients can fail at once, so that the failure of one client must cause no further work."""
     max_leader_contact: float = Thresholds.max_leader_contact
     """A server that has not heard from its leader for longer than this gives an outdated answer to ``self``."""
-    on_changes: Callable[[Sequence[Event]], None]
-    """Receives the changes of a reading, which may be none.
-
-    It is not called if a reading has no changes, and can wait for the watch's next regular tick.
-    """
-    on_behind: Callable[[Agent], None] = _ignore
-    """Called for each server that seems behind its leader, or may still be catching up."""
-    on_return: Callable[[Agent], None] = _ignore
-    """Called when an agent responds or reaches a leader again, and may be another process than before."""
-    on_membership_change: Callable[[Agent], None] = _ignore
-    """Called when a poll shows that the agent's cluster has other agents than before, or other servers that respond."""
-    on_region_change: Callable[[RegionKey], None] = _ignore
-    """Called for a region when a poll shows that a server has joined or left it."""
+    on_report: Callable[[PollReport], None]
+    """Receives the report of each poll, in the thread of the poll, after the store has the reading."""
 
     def wants(self, agent: Agent, source: AgentSource[Any], group: PollGroup = PollGroup.ALL) -> bool:
         """Return whether ``source`` is to be polled and the agent is in ``group``, as far as its snapshot shows."""
@@ -204,7 +206,8 @@ class Poller:
         log_poll(agent, reading)
         current = self._snapshot(agent)  # Polls of other sources may have ended meanwhile.
         reading = with_node_name(reading, current.node_name, wire.get, self.clock, self.seconds)
-        reading = self._with_token(agent, wire, reading)
+        token = wire.token
+        reading = self._with_token(agent, wire, token, reading)
         if self.rests and agent.is_client:
             reading = structs.replace(reading, rest=self.rests[source])
         is_one_of_thousands = self.has_large_fleet and agent.is_client
@@ -213,37 +216,31 @@ class Poller:
         if source is HEALTH and _may_be_from_other_process(current, reading):
             # Poll self before the health is recorded, so that no verdict joins the answers of two processes.
             self.poll(agent, SELF)
-        changes = self.store.record(agent, reading)
-        can_wait = is_one_of_thousands or _is_routine(before, reading)
-        if changes or not can_wait:
-            self.on_changes(changes)
-        self._follow_up(before, reading)
+        events = self.store.record(agent, reading)
+        after = self._snapshot(agent)
+        report = PollReport(
+            agent,
+            events,
+            is_routine=not events and (is_one_of_thousands or _is_routine(before, reading)),
+            behind=self._find_behind(after, source),
+            has_returned=source is HEALTH and _is_back(before, after, reading),
+            has_membership_changed=_has_membership_changed(before, after, source),
+            changed_regions=_joined_or_left(before, after) if source is SELF else (),
+            accepted_token=_accepted_token(agent, reading, token),
+        )
+        self.on_report(report)
+        # No server may stop until the leader answers members. That poll may have failed during a restart.
+        if source is SELF and after[MEMBERS].failure and _is_newly_elected(before, after):
+            self.poll(agent, MEMBERS)
         if has_hung(reading, self.seconds):
             return PollOutcome.HUNG
         return PollOutcome.COMPLETED
 
-    def _follow_up(self, before: Snapshot, reading: Reading[Any]) -> None:
-        """Ask for the work that a recorded reading makes urgent. ``before`` is the snapshot before its poll."""
-        agent = before.agent
-        after = self._snapshot(agent)
-        if self._may_be_catching_up(after):
-            self.on_behind(agent)
-        if reading.source is HEALTH:
-            if _needs_self_at_once(before, after, reading):
-                self.on_return(agent)
-            if agent.is_discovered and not agent.is_client and _has_silence_changed(before, after):
-                self.on_membership_change(agent)
-            return
-        if reading.source is SELF:
-            # No server may stop until the leader answers members. That poll may have failed during a restart.
-            if after[MEMBERS].failure and _is_newly_elected(before, after):
-                self.poll(agent, MEMBERS)
-            for behind in self.store.find_behind(agent):
-                self.on_behind(behind)
-            for region in _joined_or_left(before, after):
-                self.on_region_change(region)
-        if _has_membership_changed(before, after):
-            self.on_membership_change(agent)
+    def _find_behind(self, polled: Snapshot, source: AgentSource[Any]) -> list[Agent]:
+        behind = [polled.agent] if self._may_be_catching_up(polled) else []
+        if source is SELF:
+            behind += self.store.find_behind(polled.agent)
+        return behind
 
     def _may_be_catching_up(self, snapshot: Snapshot) -> bool:
         """Return whether a server is healthy, and only another answer to ``self`` can show that it votes."""
@@ -251,15 +248,11 @@ class Poller:
             return False
         return is_first_answer_of_follower(snapshot) or find_outdated(snapshot, self.max_leader_contact) is not None
 
-    def _with_token(self, agent: Agent, wire: Wire, reading: Reading[Any]) -> Reading[Any]:
+    def _with_token(self, agent: Agent, wire: Wire, token: Secret | None, reading: Reading[Any]) -> Reading[Any]:
         """Return ``reading`` with what is known about the token, if the agent has accepted a token."""
         answer = reading.outcome
-        token = wire.token
         if not isinstance(answer, AgentSelf) or token is None or answer.acl_enabled is False:
             return reading
-        if answer.acl_enabled and not self.do_clients_lack(agent, answer.region, token):
-            region = RegionKey(agent.cluster, answer.region)
-            self.tokens.log_use(region, "agent", token, wire.get, self._seconds_left(reading))
         validity = self.tokens.find(agent.cluster, token, wire.get, self._seconds_left(reading))
         excess = None
         if answer.acl_enabled and (agent.is_client or Role.CLIENT in answer.roles):
@@ -302,8 +295,8 @@ def _has_timely_heartbeat(answer: object) -> bool:
     return age < ttl
 
 
-def _needs_self_at_once(before: Snapshot, after: Snapshot, health: Reading[Any]) -> bool:
-    """Return whether the agent has answered ``health`` after an interruption, so that ``self`` must be polled again."""
+def _is_back(before: Snapshot, after: Snapshot, health: Reading[Any]) -> bool:
+    """Return whether the agent has answered ``health`` after an interruption, in which it may have restarted."""
     if isinstance(health.outcome, Failure):
         return False
     if has_returned(before, after):
@@ -333,6 +326,13 @@ def _may_be_from_other_process(before: Snapshot, health: Reading[Any]) -> bool:
     return health.was_closed and not previous.was_closed
 
 
+def _accepted_token(agent: Agent, reading: Reading[Any], token: Secret | None) -> tuple[RegionKey, Secret] | None:
+    answer = reading.outcome
+    if token is None or not isinstance(answer, AgentSelf) or not answer.acl_enabled:
+        return None
+    return RegionKey(agent.cluster, answer.region), token
+
+
 def _is_newly_elected(before: Snapshot, after: Snapshot) -> bool:
     has_new_term = after.replication.progress.term != before.replication.progress.term
     return after.is_leader and (has_new_term or not before.is_leader)
@@ -353,8 +353,10 @@ def _has_silence_changed(before: Snapshot, after: Snapshot) -> bool:
     return (before.consecutive_failures > 1) != (after.consecutive_failures > 1)
 
 
-def _has_membership_changed(before: Snapshot, after: Snapshot) -> bool:
-    """Return whether gossip or the Raft configuration has changed, or another agent has begun to answer."""
+def _has_membership_changed(before: Snapshot, after: Snapshot, source: AgentSource[Any]) -> bool:
+    """Return whether gossip, the Raft configuration or the servers that respond have changed, or who answers."""
+    if source is HEALTH:
+        return before.agent.is_discovered and not before.agent.is_client and _has_silence_changed(before, after)
     if after.other_agent and not before.other_agent:
         return True
     old_members = before[MEMBERS].answer

@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any
 
 from nomad_exporter.agents.metrics.render import Rendered, render_agent, render_agent_minimally
-from nomad_exporter.agents.poller import Poller
+from nomad_exporter.agents.poller import Poller, PollReport
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.store import Render, Store
 from nomad_exporter.app.curl import curl_command
@@ -163,6 +163,7 @@ class Exporter:
             on_round=runtime.chore("discovery", self._apply).request,
         )
         self._discoveries = self._discoverer.configure(config.seeds)
+        self._polled_discoveries = self._discoveries  # The newest ones whose agents are already being polled.
 
         self._replace_agents(config)
         self._replace_subjects(config)
@@ -273,6 +274,7 @@ class Exporter:
             self._replace_subjects(config)
             with self._polls_lock:
                 self._schedule.replace(self._scheduled_polls())
+            self._polled_discoveries = self._discoveries
             self.site = self._build_site(config)
         self._watch.request_tick()
 
@@ -356,24 +358,14 @@ class Exporter:
             store=self._agents,
             find_wire=self._fleet.find_transport,
             tokens=self._tokens,
-            do_clients_lack=self._do_clients_lack,
             clock=self._clock,
             seconds=config.poll.timeout,
             sources=_agent_sources(config),
             rests=find_rests(config.poll),
             has_large_fleet=config.poll.has_large_fleet,
             max_leader_contact=config.thresholds.max_leader_contact,
-            on_changes=self._watch.log_changes,
-            on_behind=self._poll_again_soon,
-            on_return=self._poll_self_at_once,
-            on_membership_change=self._hasten_discovery,
-            on_region_change=self._update_region,
+            on_report=self._follow_poll,
         )
-
-    def _do_clients_lack(self, agent: Agent, region: str, token: Secret) -> bool:
-        # The site is built last, so the clients of its discoveries are already polled with their tokens.
-        discoveries = [discovery for discovery in self.site.discoveries if discovery.cluster == agent.cluster]
-        return any(discovery.do_clients_lack(agent, region, token) for discovery in discoveries)
 
     def _build_site(self, config: Config) -> Site:
         return Site(
@@ -421,13 +413,31 @@ class Exporter:
         if listing.subject.source is NODES and self._fleet_config.poll.long_intervals:
             self._pacer.follow_nodes(listing.region, listing.answer.listed)
 
-    def _poll_again_soon(self, server: Agent) -> None:
-        # A single answer leaves open whether the server stores nothing, or whether its leader is just busy.
-        self._hasten_poll(server, SELF, REPLICATION_SECONDS, ends_backoff=False)
+    def _follow_poll(self, report: PollReport) -> None:
+        """Ask for the work that a poll has made urgent."""
+        if not report.is_routine:
+            self._watch.log_changes(report.events)
+        for server in report.behind:
+            # A single answer leaves open whether the server stores nothing, or whether its leader is just busy.
+            self._hasten_poll(server, SELF, REPLICATION_SECONDS, ends_backoff=False)
+        if report.has_returned:
+            # Only self shows which agent has returned, and whether it votes. The polls of self may be in backoff.
+            self._hasten_poll(report.agent, SELF, 0.0, ends_backoff=True)
+        for region in report.changed_regions:
+            self._update_region(region)
+        if report.has_membership_changed:
+            self._hasten_discovery(report.agent)
+        if report.accepted_token:
+            self._log_use_of_token(report.agent, *report.accepted_token)
 
-    def _poll_self_at_once(self, agent: Agent) -> None:
-        # Only self shows which agent has returned, and whether it votes. The polls of self may be in backoff.
-        self._hasten_poll(agent, SELF, 0.0, ends_backoff=True)
+    def _log_use_of_token(self, agent: Agent, region: RegionKey, token: Secret) -> None:
+        """Log that a token is in use, unless the discovered clients of the region do not get it yet."""
+        discoveries = [discovery for discovery in self._polled_discoveries if discovery.cluster == agent.cluster]
+        if any(discovery.do_clients_lack(agent, region.name, token) for discovery in discoveries):
+            return
+        transport = self._fleet.find_transport(agent)
+        if transport:
+            self._tokens.log_use(region, "agent", token, transport.get, self._fleet_config.poll.timeout)
 
     def _hasten_discovery(self, agent: Agent) -> None:
         seconds = CLIENT_CHANGE_SECONDS if agent.is_client else SERVER_CHANGE_SECONDS

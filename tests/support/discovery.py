@@ -119,7 +119,7 @@ class Watcher:
             clock=self.now,
             seconds=4.0,
             sources=enabled_sources(autopilot=False),
-            on_changes=lambda *_: None,
+            on_report=lambda *_: None,
         )
 
     def poll(self):

@@ -264,7 +264,7 @@ def _poll(agent: Agent, replies: Mapping[str, Reply]) -> tuple[Store[Rendered], 
         clock=lambda: AT,
         seconds=TIMEOUT,
         sources=SOURCES,
-        on_changes=lambda *_: None,
+        on_report=lambda *_: None,
     )
     poll_wanted(poller, agent)
     reader = region_reader(store, find_wire, lambda: AT)

@@ -72,8 +72,7 @@ class ModelPoller:
             clock=self.now,
             seconds=TIMEOUT,
             sources=enabled_sources(autopilot=thresholds.autopilot),
-            on_changes=lambda *_: None,
-            on_behind=self._behind.append,
+            on_report=lambda report: self._behind.extend(report.behind),
         )
 
     def now(self) -> Instant:

@@ -170,7 +170,7 @@ def replay(agents: Mapping[str, Situation], credentials: Credentials = NO_CREDEN
             clock=lambda: AT,
             seconds=TIMEOUT,
             sources=enabled_sources(autopilot=has_autopilot),
-            on_changes=lambda *_: None,
+            on_report=lambda *_: None,
         )
         poll_wanted(poller, each)
     return store.entries()

@@ -96,7 +96,7 @@ class Monitor:
             clock=self.now,
             seconds=SECONDS,
             sources=enabled_sources(autopilot=False),
-            on_changes=self.changes.extend,
+            on_report=lambda report: self.changes.extend(report.events),
         )
 
     def now(self) -> Instant:

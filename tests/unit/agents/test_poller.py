@@ -53,10 +53,15 @@ class Harness:
             clock=clock,
             seconds=SECONDS,
             sources=enabled_sources(autopilot=autopilot),
-            on_changes=self.changes.extend,
-            on_return=lambda _: self.follow_ups.append("return"),
-            on_membership_change=lambda _: self.follow_ups.append("membership"),
+            on_report=self._note,
         )
+
+    def _note(self, report):
+        self.changes += report.events
+        if report.has_returned:
+            self.follow_ups.append("return")
+        if report.has_membership_changed:
+            self.follow_ups.append("membership")
 
     @property
     def snapshot(self) -> Snapshot:
@@ -177,9 +182,9 @@ def test_statistics_of_a_discovered_client_are_reported_if_a_heartbeat_is_late(a
 
     reports = []
     replies[SELF.path] = self_with_heartbeat(age)
-    replace(poller, on_changes=reports.append).poll(agent, SELF)
+    replace(poller, on_report=reports.append).poll(agent, SELF)
 
-    assert bool(reports) == is_reported
+    assert any(not report.is_routine for report in reports) == is_reported
 
 
 def self_with_heartbeat(age):
@@ -424,7 +429,7 @@ def test_follower_that_may_be_catching_up_is_asked_again_soon() -> None:
     replies = dict(SERVER)
     harness = Harness(replies, takes=REPLICATION_SECONDS)
     behind: list[Agent] = []
-    poller = replace(harness.poller, on_behind=behind.append)
+    poller = replace(harness.poller, on_report=lambda report: behind.extend(report.behind))
     poller.poll(AGENT, HEALTH)
 
     def is_asked_again(situation: Replies) -> bool:

@@ -90,7 +90,7 @@ class Monitor:
             clock=self.now,
             seconds=4.0,
             sources=enabled_sources(autopilot=False),
-            on_changes=lambda *_: None,
+            on_report=lambda *_: None,
         )
         self.reader = region_reader(self._store, wires.get, self.now, interval=15.0, timeout=4.0, max_age=MAX_AGE)
 
