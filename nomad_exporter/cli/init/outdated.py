@@ -1,18 +1,16 @@
-"""Warnings about the files that ``--update`` keeps, if they lack what this release needs.
+"""Warnings about the ``alertmanager.yml`` that ``--update`` keeps, if it lacks what this release needs.
 
-``alertmanager.yml`` holds the secrets of the receivers, so a warning quotes only routes and the names of receivers.
+The file holds the secrets of the receivers, so a warning quotes only routes and the names of receivers.
 """
 
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cli.init.routes import (
     Section,
     as_section,
@@ -40,9 +38,6 @@ _WITHOUT_TEXT = ("webhook_configs", "incidentio_configs")
 _WITHOUT_ALL_CLEAR = ("email_configs", "slack_configs", "wechat_configs", "rocketchat_configs")
 """The integrations whose ``send_resolved`` is false by default."""
 
-_ONCE_OR_ITS_MARK = re.compile(rb"\bonce\s*=\s*true|Nomad 1\.10\.2\+")
-"""On an older Nomad, the user deletes the lines with ``once``, and the top of the job's file still names their mark."""
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Review:
@@ -51,22 +46,6 @@ class Review:
     routes: str
     """The checksum of the newest of our routes that the user has merged, or an empty text if that is not known."""
     warnings: Sequence[str] = ()
-
-
-def check_job(file: Path) -> Iterator[str]:
-    """Yield a warning if the exporter's job keeps watching its Nomad variable, and so depends on the servers."""
-    try:
-        content = file.read_bytes()
-    except FileNotFoundError:
-        return
-    except OSError as error:
-        yield f"{file} could not be checked ({error.strerror})."
-        return
-    if b"nomadVar" in content and not _ONCE_OR_ITS_MARK.search(content):
-        yield (
-            f"By default, Nomad kills the job in {file} after five minutes without any server. "
-            f"If you run this job, follow {UpgradeStep.NOMAD_JOB}. Otherwise, delete the file."
-        )
 
 
 def review_alertmanager(file: Path, shipped_text: str, merged_routes: str, *, is_running: bool) -> Review:

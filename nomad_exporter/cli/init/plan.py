@@ -15,7 +15,7 @@ from nomad_exporter.cli.init import files, saved
 from nomad_exporter.cli.init.choice import Choice, InitRequest, choose_settings
 from nomad_exporter.cli.init.endpoint import Endpoint, find_endpoint
 from nomad_exporter.cli.init.job import ExporterJob, NoJob, plan_job
-from nomad_exporter.cli.init.outdated import Review, check_job, review_alertmanager
+from nomad_exporter.cli.init.outdated import Review, review_alertmanager
 from nomad_exporter.cli.init.routes import checksum_routes
 from nomad_exporter.cli.init.rules import CHANGED_MARK
 from nomad_exporter.cli.init.saved_file import KEYS, SAVED_FILE, VERSION, Saved, format_saved
@@ -89,8 +89,6 @@ def make_plan(request: InitRequest) -> Plan:
     warnings += review.warnings
     if name_problem:
         warnings.append(name_problem)
-    if not request.is_forced:
-        warnings += check_job(directory / files.JOB)
     return Plan(
         choice=choice,
         exporter=exporter,

@@ -24,7 +24,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import Mistake
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.output.metrics.formats import MAX_LABEL_BYTES
-from tests.support.job_files import assert_survives_outage, without_marked_lines
+from tests.support.job_files import assert_survives_outage
 from tests.support.sentences import NOT_ASKED
 from tests.support.web_files import HASH, write_credentials
 from tests.unit.cli.init.runs import (
@@ -768,29 +768,6 @@ def test_update_names_a_new_rule_file(init):
     Path("setup/prometheus/nomad-jobs.rules.yml").unlink()
 
     assert re.findall(r"(\S+) is new", init("--update").out) == ["setup/prometheus/nomad-jobs.rules.yml"]
-
-
-def job_that_watches_its_variable(init):
-    """Write a job that has neither ``once`` nor its marks, and return its text."""
-    init(*PLAIN_SEED)
-    body = JOB.read_text().partition("\n\n")[2]
-    JOB.write_text(without_marked_lines(body))
-    return JOB.read_text()
-
-
-@pytest.mark.ci
-def test_update_keeps_a_job_that_dies_with_the_servers_and_names_the_upgrade_step(init):
-    job = job_that_watches_its_variable(init)
-
-    assert '"Write the Nomad job again" of 2.0.0' in init("--update").err
-    assert JOB.read_text() == job
-
-
-@pytest.mark.ci
-def test_replaced_job_gets_no_warning(init):
-    job_that_watches_its_variable(init)
-
-    assert str(JOB) not in init("--force", *PLAIN_SEED).err
 
 
 @pytest.mark.ci

@@ -1,4 +1,4 @@
-"""What ``init --update`` says about a kept ``alertmanager.yml`` or Nomad job."""
+"""What ``init --update`` says about a kept ``alertmanager.yml``."""
 
 import re
 from pathlib import Path
@@ -6,10 +6,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from nomad_exporter.cli.init.outdated import check_job, review_alertmanager
+from nomad_exporter.cli.init.outdated import review_alertmanager
 from nomad_exporter.cli.init.routes import checksum_routes
-from tests.support.job_files import without_marked_lines
-from tests.support.permissions import denied
 
 ROOT = Path(__file__).parents[4]
 SHIPPED = (ROOT / "prometheus/alertmanager.yml").read_text()
@@ -202,29 +200,3 @@ def test_broken_file_has_a_warning_that_does_not_quote_it(check, text):
 
     assert warnings
     assert "secret" not in "".join(warnings)
-
-
-def test_job_in_a_forbidden_directory_does_not_pass_as_safe(tmp_path):
-    (tmp_path / "nomad").mkdir()
-
-    with denied(tmp_path, "nomad"):
-        warnings = list(check_job(Path("nomad/job.hcl")))
-
-    assert warnings == ["nomad/job.hcl could not be checked (Permission denied)."]
-
-
-WITH_SECRETS = (ROOT / "deploy/nomad/servers.nomad.hcl").read_text()
-
-SAFE_JOBS = {
-    "without secrets": (ROOT / "deploy/nomad/nodes.nomad.hcl").read_text(),
-    "without comments": re.sub("#.*", "", WITH_SECRETS),
-    "edited for an older Nomad": without_marked_lines(WITH_SECRETS),
-}
-
-
-@pytest.mark.parametrize("name", SAFE_JOBS)
-def test_job_that_needs_no_upgrade_step_has_no_warning(tmp_path, name):
-    file = tmp_path / "exporter.nomad.hcl"
-    file.write_text(SAFE_JOBS[name])
-
-    assert list(check_job(file)) == []
