@@ -24,7 +24,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.config import parsers
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
 from nomad_exporter.http_server.listen import Listen
@@ -179,7 +178,7 @@ def _parse_text(setting: Setting, node: YamlNode) -> Any:
     text = node.text()
     if setting.key in _EFFECT_OF_REMOVAL and node.lacks_value:
         effect = _EFFECT_OF_REMOVAL[setting.key]
-        node.fail(f"must have a value; remove the key to {effect} (see {UpgradeStep.EMPTY_KEYS})")
+        node.fail(f"must have a value; remove the key to {effect}")
     try:
         value = parsers.parse_setting(setting.parse, text, setting.can_hold_secret)
     except ValueError as error:

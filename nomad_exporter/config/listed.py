@@ -7,7 +7,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NoReturn
 
-from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.file import FIELDS, FILE_ONLY_KEYS, AgentEntries, parse_value
 from nomad_exporter.config.model import build_agent, build_seed
@@ -71,7 +70,7 @@ def require_roles(agents: Sequence[Agent], listed: Sequence[AgentEntries], seeds
         if agent.credentials.jobs_token_file and not has_known_role and agent not in seed_agents:
             entries["address"].fail(
                 "needs a role, because only servers may receive the jobs token; "
-                f"add role: server, role: client or role: both to this agent (see {UpgradeStep.ROLES})"
+                "add role: server, role: client or role: both to this agent"
             )
 
 

@@ -8,7 +8,6 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import Any
 
-from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.config import file as config_file
 from nomad_exporter.config import task, warnings
 from nomad_exporter.config.consul_variables import reject_plain_http, with_consul_variables
@@ -141,7 +140,7 @@ def _build_monitored(
     # safe, because the user would believe that fewer agents receive the token.
     for field in _RESTRICTIONS:
         if file.seeds and getattr(settings, field):
-            remedy = f"remove it, and set {field} in its entries of discover (see {UpgradeStep.RESTRICTIONS})"
+            remedy = f"remove it, and set {field} in its entries of discover"
             raise ConfigError(field, f"does not apply to the configuration file; {remedy}")
     if file.has_agents_or_seeds:
         return _monitor_listed(raw, file, settings, host_name)

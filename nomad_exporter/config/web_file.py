@@ -18,7 +18,6 @@ from pathlib import Path
 from nomad_exporter.base import durations
 from nomad_exporter.base.fingerprints import fingerprint
 from nomad_exporter.base.text import hint_at_invisible, is_printable
-from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.config import parsers, web_tls, yaml
 from nomad_exporter.config.errors import ConfigError, UnreadableFile
 from nomad_exporter.config.yaml import YamlNode
@@ -61,7 +60,7 @@ _EFFECT_OF_REMOVAL: Mapping[str, str] = {
 }
 """The keys that must not be empty, because they restrict access. Each has what the exporter does without the key."""
 
-_WAY_OUT = f"remove this option to serve everyone (see {UpgradeStep.WEB_FILE})"
+_WAY_OUT = "remove this option to serve everyone"
 
 
 def read(file: Path) -> WebConfig:

@@ -11,8 +11,6 @@ from collections.abc import Mapping
 from enum import Enum
 from typing import NamedTuple
 
-from nomad_exporter.base.upgrade import UpgradeStep
-
 HTTP_PORT = 4646
 """Nomad's default port for its HTTP API."""
 
@@ -122,7 +120,7 @@ class Mistake(Enum):
     PASSWORD_REJECTED = MistakeRow(
         "a proxy in front of the agent requires another password",
         "Check the user and the password in NOMAD_HTTP_AUTH (http_auth in --config.file). Only a configured address "
-        f"receives them, so if a discovered agent has such a proxy, {LIST_THE_AGENT} See {UpgradeStep.PASSWORD}.",
+        f"receives them, so if a discovered agent has such a proxy, {LIST_THE_AGENT}",
     )
     NO_TOKEN = MistakeRow(
         "permission denied, and no token is set",

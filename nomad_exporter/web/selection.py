@@ -16,7 +16,6 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
-from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.discovery.gaps import find_gap
 from nomad_exporter.http_server.http import HTTPError, Request
 from nomad_exporter.nodes.judge.texts import describe_node, node_remedy
@@ -27,9 +26,7 @@ from nomad_exporter.web.site import Entries, Site
 
 _E = TypeVar("_E", bound=StrEnum)
 
-SELECTION_REQUIRED = (
-    f"select one agent with ?agent=NAME, or all agents of a cluster with ?cluster=NAME; see {UpgradeStep.PROBES}"
-)
+SELECTION_REQUIRED = "select one agent with ?agent=NAME, or all agents of a cluster with ?cluster=NAME"
 """The start of the response to a probe that selects nothing. It reveals no name."""
 
 

@@ -19,7 +19,6 @@ from dataclasses import replace
 from itertools import combinations
 from pathlib import Path
 
-from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cli.init.rules import AlertChange, RuleChanges
 from nomad_exporter.config import parsers, yaml
 from nomad_exporter.config.errors import DocumentError, UnreadableFile
@@ -77,8 +76,7 @@ def _reject_ephemeral_nodes(section: YamlNode | None) -> None:
     if section and has_names:
         section.fail(
             "must be removed, because the exporter now decides which nodes are ephemeral. First give the names to the "
-            "exporter, with --verdict.ephemeral-pools and --verdict.ephemeral-classes "
-            f"(see {UpgradeStep.EPHEMERAL_NODES})"
+            "exporter, with --verdict.ephemeral-pools and --verdict.ephemeral-classes"
         )
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.jobs.checks.options import CheckOptions
 from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -23,7 +22,7 @@ _NO_JOBS_TOKEN = Failure(
     FailureReason.UNAUTHORIZED,
     "the request would have no jobs token",
     remedy="With ACLs, Nomad's checks need the jobs token, which a server then passes on to clients. If you have set "
-    f"--nomad.jobs-token-file, give the address of a server. Otherwise set that flag. See {UpgradeStep.NOMAD_CHECKS}.",
+    "--nomad.jobs-token-file, give the address of a server. Otherwise set that flag.",
 )
 
 _EXCESS_REMEDY = (

@@ -19,7 +19,6 @@ from nomad_exporter.agents.poller import poll
 from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cli import entry
 from nomad_exporter.cli.init.prometheus import LABEL_VALUE_LENGTH_LIMIT
 from nomad_exporter.config.model import Config
@@ -344,8 +343,3 @@ def test_only_the_scrape_jobs_of_the_exporter_honor_its_labels() -> None:
 
     assert {job["job_name"] for job in jobs if job.get("honor_labels")} == {"nomad", "nomad-nodes"}
     assert all("http_sd_configs" in job for job in jobs if not job.get("honor_labels"))
-
-
-def test_changelog_has_each_upgrade_step_that_a_message_names():
-    changelog = TEXTS["CHANGELOG.md"].replace("`", "")
-    assert [step.value for step in UpgradeStep if f"- **{step.value}**" not in changelog] == []

@@ -212,10 +212,7 @@ def test_empty_file_does_not_open_the_port(tmp_path: Path, options: list[str]) -
 
     ended = run(f"--web.config.file={file}", "--nomad.address=http://127.0.0.1:1", *options)
 
-    problem = (
-        "has no setting; restore its content, or remove this option to serve everyone "
-        '(see the step "Remove an empty web configuration" of 2.0.0 in the changelog)'
-    )
+    problem = "has no setting; restore its content, or remove this option to serve everyone"
     assert (ended.returncode, ended.stderr) == (2, f"nomad-exporter: --web.config.file {file} {problem}\n")
 
 

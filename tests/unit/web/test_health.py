@@ -187,8 +187,8 @@ def test_probe_must_select_among_several_agents(question: Question, query: str) 
 
     assert result.status_code == 400
     assert result.body.decode() == (
-        "select one agent with ?agent=NAME, or all agents of a cluster with ?cluster=NAME; see the step "
-        '"Select an agent in each probe" of 2.0.0 in the changelog (agents: s1, s2, s3; clusters: default)\n'
+        "select one agent with ?agent=NAME, or all agents of a cluster with ?cluster=NAME "
+        "(agents: s1, s2, s3; clusters: default)\n"
     )
 
 

@@ -11,7 +11,6 @@ from collections.abc import Mapping
 from nomad_exporter.agents.judge.verdict import describe_failure
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import list_known, printable
-from nomad_exporter.base.upgrade import UpgradeStep
 from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again, is_not_allowed
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.jobs.report.deployment import DeploymentAnswer
@@ -29,7 +28,7 @@ _OWN_REGION = "global"
 
 _NAME_THE_REGION = Remedy(
     "Add --region NAME with the region to which you submit the job, and set NOMAD_ADDR or --nomad.address to an agent "
-    f"of that region. See {UpgradeStep.REGION}."
+    "of that region."
 )
 
 

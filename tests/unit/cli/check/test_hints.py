@@ -67,11 +67,11 @@ def test_federation_requires_the_option(environment, job):
     assert in_us(environment, {}, FEDERATION, job=job).ask() == DOUBT
 
 
-def test_answer_in_a_federation_names_the_regions_and_the_upgrade_step():
+def test_answer_in_a_federation_names_the_regions_and_the_option():
     report, _ = in_us({}, {}, FEDERATION).wait()
 
     assert report.message == "The cluster has several regions: eu, us."
-    assert 'the step "Add --region to check deployment" of 2.0.0' in report.remedy.advice
+    assert report.remedy.advice.startswith("Add --region NAME with the region to which you submit the job")
 
 
 def test_failed_region_in_gossip_requires_the_option():
