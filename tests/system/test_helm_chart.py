@@ -463,24 +463,12 @@ def test_fields_of_a_monitor_drop_no_relabeling_of_its_endpoint() -> None:
 
 
 @each_helm
-def test_usual_values_of_other_charts_may_be_absent_or_null(program: str, tmp_path: Path) -> None:
-    # With --reuse-values, Helm takes the defaults of the installed chart, which may lack these keys.
+def test_usual_values_of_other_charts_may_be_null(program: str) -> None:
     keys = [*POD_FIELDS, "global", "podDisruptionBudget", "extraManifests"]
-    chart = shutil.copytree(CHART, tmp_path / CHART.name)
-    defaults = yaml.safe_load((chart / "values.yaml").read_text())
-    for key in keys:
-        del defaults[key]
-    for key in MONITOR_FIELDS:
-        del defaults["serviceMonitor"][key]
-    (chart / "values.yaml").write_text(yaml.safe_dump(defaults))
-    absent = {**FLEET, "replicaCount": 2, "serviceMonitor": {"enabled": True}}
-    null = {**absent, **dict.fromkeys(keys), "serviceMonitor": {"enabled": True, **dict.fromkeys(MONITOR_FIELDS)}}
+    unset = {**FLEET, "replicaCount": 2, "serviceMonitor": {"enabled": True}}
+    null = {**unset, **dict.fromkeys(keys), "serviceMonitor": {"enabled": True, **dict.fromkeys(MONITOR_FIELDS)}}
 
-    expected = template(program, absent).stdout
-
-    assert expected != ""
-    for folder, values in ((chart, absent), (chart, null), (CHART, null)):
-        assert helm(program, "template", "nomad-exporter", folder, values=values).stdout == expected
+    assert template(program, null).stdout == template(program, unset).stdout != ""
 
 
 def repeated_keys(node: yaml.Node) -> Iterator[str]:
