@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 
 from nomad_exporter.base import logs
-from nomad_exporter.base.repeats import RepeatLimit
+from nomad_exporter.base.logs import RepeatLimit
 from tests.support import collection, profiles
 from tests.support.durations import FileDurations
 from tests.support.schedules import ScheduleRunner

@@ -6,12 +6,11 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from nomad_exporter.agents.metrics.catalogue import CATALOGUE
-from nomad_exporter.agents.metrics.clusters import CLUSTERS
 from nomad_exporter.agents.metrics.polls import OMITTED_FAMILIES
-from nomad_exporter.app.job_subjects import job_subjects
+from nomad_exporter.agents.metrics.render import CATALOGUE
+from nomad_exporter.agents.metrics.verdicts import CLUSTERS
+from nomad_exporter.app.job_subjects import job_subjects, room_subject
 from nomad_exporter.app.node_subject import node_subject
-from nomad_exporter.app.room_subject import room_subject
 from nomad_exporter.base.clock import now
 from nomad_exporter.config.model import build_config
 from nomad_exporter.discovery.metrics import DISCOVERY, OMITTED_TARGETS
@@ -27,7 +26,7 @@ from nomad_exporter.nomad.session import NomadRequest
 from nomad_exporter.nomad.sources import SOURCES, Source
 from nomad_exporter.output.metrics.family import Family
 from nomad_exporter.problems.metrics import BESIDE_DUE, DUE, PROBLEMS
-from nomad_exporter.regions.render import render_listing
+from nomad_exporter.regions.metrics import render_listing
 from nomad_exporter.regions.store import RegionStore
 from tests.support.settings import settings
 

@@ -13,7 +13,7 @@ This module detects four faults:
 - A leader is *stalled* if it has stored an entry and cannot commit it, because too few voters acknowledge the entry.
   After a second, no server may be stopped. After ten seconds, the quorum counts as lost. But if a majority has stored
   the entry, the leader itself hangs.
-- A server's commit index *stands still* for longer than ``progress.py`` allows. A leader then hangs, unless it is
+- A server's commit index *stands still* for longer than ``STILL_SECONDS``. A leader then hangs, unless it is
   stalled. A follower that cannot be compared with its leader then lags, although the fault may be the leader's.
 
 Right after the exporter starts, and during an election, the leader's commit index of a second earlier is not known. A
@@ -29,7 +29,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from nomad_exporter.agents.progress import CommitProgress
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.stats import Number
@@ -51,6 +50,53 @@ HANG_SECONDS = 29.0
 
 STALL_SECONDS = 10.0
 """A leader that commits no pending entry for this long has lost its majority."""
+
+STILL_SECONDS = 74.0
+"""A commit index that has not moved for this long has missed a barrier. A second is allowed for an early poll."""
+
+MAX_GAP_SECONDS = 30.0
+"""How much of the time between two answers counts. During a longer gap, the server may have been paused."""
+
+
+class CommitProgress(NamedTuple):
+    """The movement of a server's commit index under one leader.
+
+    A leader whose disk hangs keeps sending heartbeats, and stores no entry that could be seen waiting. But a healthy
+    leader commits a barrier every 60 seconds, even in an idle cluster. So a commit index that stands still shows the
+    fault.
+    """
+
+    term: Number | None = None
+    commit_index: Number | None = None
+    answered_at: Instant | None = None
+    still_seconds: float = 0.0
+    """For how long the answers have repeated the commit index."""
+    moved_after: Instant | None = None
+    """When the last answer with an earlier commit index arrived. None if the index was not seen to move."""
+    was_late: bool = False
+    """Whether the index had stood still before it last moved. A very slow disk lets an entry pass now and then."""
+
+    def after(self, answer: AgentSelf, at: Instant, *, is_waiting: bool) -> CommitProgress:
+        """Return the progress after an answer that arrived at this instant.
+
+        ``is_waiting`` says that this leader has stored an entry and waits for its followers. The time since the
+        previous answer then does not count.
+        """
+        term = answer.numbers.get("raft.term")
+        commit_index = answer.numbers.get("raft.commit_index")
+        if commit_index is None or not answer.leader_address:
+            return CommitProgress()
+        if self.answered_at is None or term != self.term:
+            return CommitProgress(term, commit_index, at)
+        if commit_index != self.commit_index:
+            return CommitProgress(term, commit_index, at, moved_after=self.answered_at, was_late=self.is_still)
+        gap = 0.0 if is_waiting else min(at.since(self.answered_at), MAX_GAP_SECONDS)
+        return self._replace(answered_at=at, still_seconds=self.still_seconds + gap)
+
+    @property
+    def is_still(self) -> bool:
+        """Whether the commit index has stood still for longer than that of an idle cluster does."""
+        return self.still_seconds >= STILL_SECONDS
 
 
 class SeenIndex(NamedTuple):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import operator
+import shlex
 import threading
 from collections.abc import Callable
 from functools import partial
@@ -13,7 +14,6 @@ from nomad_exporter.agents.metrics.render import Rendered, render_agent, render_
 from nomad_exporter.agents.poller import Poller, PollReport
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.store import Render, Store
-from nomad_exporter.app.curl import curl_command
 from nomad_exporter.app.fleet import Fleet, find_rests, poll_name, usual_interval
 from nomad_exporter.app.node_subject import node_subject
 from nomad_exporter.app.runtime import SYSTEM_RUNTIME, Runtime
@@ -34,13 +34,14 @@ from nomad_exporter.discovery.discoverer import poll_name as discovery_poll_name
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.drain.room.subject import PAUSE_SECONDS
+from nomad_exporter.http_server.listen import Listen
 from nomad_exporter.http_server.server import CallSoon
 from nomad_exporter.http_server.systemd import ALIVE, READY, STOPPING, Notify, reloading
 from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nodes.pace import Pacer
 from nomad_exporter.nodes.subject import NODES
-from nomad_exporter.nomad.agent import Agent, RegionKey, Secret
+from nomad_exporter.nomad.agent import Agent, RegionKey, Secret, join_host_port
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
@@ -54,8 +55,8 @@ from nomad_exporter.problems.situation.region_checks import region_checks
 from nomad_exporter.problems.situation.unproven_clients import can_find_unproven_nodes, find_unproven_nodes
 from nomad_exporter.problems.watch.watch import CALM_TICK_SECONDS, TICK_SECONDS, Watch
 from nomad_exporter.regions.listing import Listing
+from nomad_exporter.regions.metrics import render_listing
 from nomad_exporter.regions.reader import RegionReader
-from nomad_exporter.regions.render import render_listing
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.schedule.schedule import Schedule
 from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable
@@ -75,6 +76,8 @@ LoadConfig = Callable[[], Config]
 """Loads the configuration again. Raises ConfigError or DocumentError."""
 
 _log = logs.get_logger(__name__)
+
+_WILDCARDS = ("", "0.0.0.0", "::")  # noqa: S104  # Nothing listens here.
 
 
 class Exporter:
@@ -312,8 +315,7 @@ class Exporter:
         subjects = [node_subject(config, self._discoveries)]
         if config.jobs.clusters:
             # An exporter beside one agent reads no jobs, and saves the memory of that code.
-            from nomad_exporter.app.job_subjects import job_subjects
-            from nomad_exporter.app.room_subject import room_subject
+            from nomad_exporter.app.job_subjects import job_subjects, room_subject
 
             find_nodes = partial(self._regions.get, source=NODES)
             find_jobs = partial(self._regions.get, source=JOBS)
@@ -465,3 +467,17 @@ def _agent_renderer(config: Config) -> Render[Rendered]:
 
 def _agent_sources(config: Config) -> tuple[AgentSource[Any], ...]:
     return enabled_sources(autopilot=config.thresholds.autopilot)
+
+
+def curl_command(address: Listen, path: str, *, has_tls: bool) -> str:
+    """Return a command for a shell that gets a ``path``, including any route prefix, from a listening ``address``."""
+    words = ["curl", "-s"]
+    host = join_host_port("localhost" if address.host in _WILDCARDS else address.host, address.port)
+    if address.path:
+        host = "localhost"
+        is_abstract = address.path.startswith("@")
+        words += ["--abstract-unix-socket", address.path[1:]] if is_abstract else ["--unix-socket", address.path]
+    if has_tls:
+        # The request stays on the machine, and the certificate rarely names that address.
+        return shlex.join([*words, "--insecure", f"https://{host}{path}"])
+    return shlex.join([*words, host + path])

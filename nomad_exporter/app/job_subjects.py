@@ -1,4 +1,4 @@
-"""How the exporter reads the jobs of each region, and their service checks."""
+"""How the exporter reads the subjects about jobs: the jobs, their service checks, and the room for a lost client."""
 
 from __future__ import annotations
 
@@ -9,16 +9,19 @@ from functools import partial
 from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Clock
 from nomad_exporter.config.jobs import JobsConfig
 from nomad_exporter.config.model import Config
-from nomad_exporter.jobs.checks.metrics import CHECK_METRICS
+from nomad_exporter.drain.room.read import read_room
+from nomad_exporter.drain.room.subject import ROOM, ROOM_METRICS, Exemption, Room
+from nomad_exporter.drain.room.timing import find_exemption, find_marks, is_calm
 from nomad_exporter.jobs.checks.options import CheckOptions, may_have_acls
 from nomad_exporter.jobs.checks.source import Checks, read_checks
 from nomad_exporter.jobs.checks.summary import sum_checks
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs, shift_jobs
 from nomad_exporter.jobs.judge.patterns import is_selected
 from nomad_exporter.jobs.judge.verdict import JudgedJobs
-from nomad_exporter.jobs.metrics import job_metrics
+from nomad_exporter.jobs.metrics import CHECK_METRICS, job_metrics
 from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.jobs.read.model import Jobs
 from nomad_exporter.jobs.read.options import EligibleNodes, SilentNodes
@@ -27,12 +30,14 @@ from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.source import read_node_list
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.regions.listing import Listing
 from nomad_exporter.regions.metrics import SubjectMetrics
+from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.regions.subject import Subject
 
 FindNodes = Callable[[RegionKey], Listing[Nodes, JudgedNodes] | None]
@@ -49,6 +54,12 @@ FindSilentNodes = Callable[[RegionKey], SilentNodes]
 
 REFRESH_INTERVALS = 1.5
 """After how many intervals a client is asked again about passing checks. That is in every second read."""
+
+LOOKS_PER_PAUSE = 15
+"""How often in each pause the exporter looks whether a read is due. A look sends no request."""
+
+READ_SECONDS = 120.0
+"""The time for a whole read, which sends a request for each client and each job, one after the other."""
 
 
 def job_subjects(
@@ -164,3 +175,54 @@ def _recent_nodes(find_nodes: FindNodes, server: Snapshot) -> Listing[Nodes, Jud
     if nodes and server.last_poll_ended and nodes.is_fresh(server.last_poll_ended):
         return nodes
     return None
+
+
+def room_subject(
+    config: Config, regions: RegionStore[Any], clock: Clock, pause: float
+) -> Subject[Any, Any, SubjectMetrics[Any, Any]]:
+    """Return the subject of the room. It is read wherever jobs are, at most once in ``pause`` seconds."""
+    return Subject(
+        source=ROOM,
+        read=partial(_read, regions),
+        clusters=config.jobs.clusters,
+        is_due=partial(_is_due, regions, clock, pause),
+        interval=pause / LOOKS_PER_PAUSE,
+        timeout=READ_SECONDS,
+        max_age=math.inf,
+        metrics=ROOM_METRICS,
+        annotate=partial(_with_changes, regions, clock),
+        annotates_from=JOBS,
+        judge=lambda room, _previous, _now: room,
+    )
+
+
+def _is_due(regions: RegionStore[Any], clock: Clock, pause: float, region: RegionKey) -> bool:
+    now = clock()
+    last = regions.get(region, ROOM)
+    if last and (now.since(last.answered) < pause or last.answer.outdated_at is None):
+        return False
+    jobs = regions.get(region, JOBS)
+    nodes = regions.get(region, NODES)
+    if jobs is None or nodes is None or jobs.answer.obstacle or not (jobs.is_fresh(now) and nodes.is_fresh(now)):
+        return False
+    if find_exemption(nodes.judgement) is Exemption.TOO_LARGE:
+        return True  # A large fleet is hardly ever calm.
+    return is_calm(jobs.judgement, nodes.judgement, last.answer if last else Room(), now.wall + jobs.skew_at(now))
+
+
+def _read(regions: RegionStore[Any], session: Session, server: Snapshot, previous: Room | None) -> Room:
+    region = server.server_region
+    jobs = regions.get(region, JOBS) if region else None
+    nodes = regions.get(region, NODES) if region else None
+    if jobs is None or nodes is None:
+        return Room(outdated_at=session.began)  # A reload has removed the region.
+    room = read_room(session, options_of(server), jobs.answer, nodes.judgement, previous or Room())
+    return replace(room, server=server.agent.name)
+
+
+def _with_changes(regions: RegionStore[Any], clock: Clock, region: RegionKey, room: Room) -> Room:
+    jobs = regions.get(region, JOBS)
+    nodes = regions.get(region, NODES)
+    if room.outdated_at or jobs is None or nodes is None or room.marks == find_marks(jobs.answer, nodes.judgement):
+        return room
+    return replace(room, outdated_at=clock())

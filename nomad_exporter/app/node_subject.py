@@ -8,7 +8,7 @@ from typing import Any
 
 from nomad_exporter.config.model import Config
 from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.discovery.node_names import node_names
+from nomad_exporter.discovery.fleet import node_names
 from nomad_exporter.nodes.judge.all_nodes import judge_nodes, shift_nodes
 from nomad_exporter.nodes.metrics import MINIMAL_NODE_METRICS, NODE_METRICS
 from nomad_exporter.nodes.read.history_source import read_nodes

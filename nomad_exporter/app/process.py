@@ -8,7 +8,6 @@ import os
 from collections.abc import Iterable, Sequence
 
 from nomad_exporter import __version__
-from nomad_exporter.app.allocator import release_large_blocks
 from nomad_exporter.app.exporter import SYSTEMD_CHORE, Exporter, LoadConfig
 from nomad_exporter.app.interpreter import GC_CHECK_SECONDS, GC_THRESHOLDS, FullCollections, set_switch_interval
 from nomad_exporter.app.listeners import format_address, open_listeners
@@ -24,9 +23,13 @@ from nomad_exporter.http_server.guard import WebConfig
 from nomad_exporter.http_server.listen import address_of
 from nomad_exporter.http_server.server import CallSoon, Listener, serve
 from nomad_exporter.http_server.systemd import alive_interval, notifier
+from nomad_exporter.nomad.sizes import MIB
 from nomad_exporter.problems.alerts.speed import SPEED_VARIABLE
 
 _log = logs.get_logger(__name__)
+
+_M_TRIM_THRESHOLD = -1
+_M_MMAP_THRESHOLD = -3
 
 
 def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None) -> int:
@@ -102,3 +105,19 @@ def _log_start(config: Config, web: WebConfig, listeners: Sequence[Listener], fi
 
 def _addresses(listeners: Iterable[Listener]) -> str:
     return ",".join(format_address(listening) for listener in listeners for listening in listener.sockets)
+
+
+def release_large_blocks() -> None:
+    """Have blocks of a mebibyte or more released when they are freed. Do nothing if the C library lacks mallopt(3).
+
+    By default, glibc raises its thresholds to the largest block so far, and then keeps such blocks for each thread.
+    The list of 10,000 jobs has 7 MB, and any worker may read it.
+    """
+    try:
+        import ctypes
+
+        mallopt = ctypes.CDLL(None).mallopt
+    except (ImportError, OSError, AttributeError):
+        return  # Python can also be built without ctypes, or be linked statically.
+    mallopt(_M_MMAP_THRESHOLD, MIB)
+    mallopt(_M_TRIM_THRESHOLD, 2 * MIB)

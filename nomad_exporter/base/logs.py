@@ -6,27 +6,92 @@ because they can contain a token or a text from an agent.
 
 from __future__ import annotations
 
+import json
 import logging
+import re
 import sys
 import threading
 import time
-from collections.abc import Hashable, MutableMapping
+from collections.abc import Hashable, Iterator, MutableMapping
+from dataclasses import dataclass
+from datetime import UTC, datetime
 from types import TracebackType
 from typing import Any
 
 from nomad_exporter.base import stacks
-from nomad_exporter.base.log_formats import LEVEL_NUMBERS, JsonFormatter, LogfmtFormatter
 from nomad_exporter.base.log_queue import LineQueue
-from nomad_exporter.base.repeats import RepeatLimit
+from nomad_exporter.base.text import is_printable
+
+
+class JsonFormatter(logging.Formatter):
+    """Formats a record as a JSON object whose values are strings."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        return json.dumps(dict(_fields(record)))
+
+
+class LogfmtFormatter(logging.Formatter):
+    """Formats a record as ``time=… level=info msg="…" agent=…``."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        return " ".join(f"{key}={_quote(value)}" for key, value in _fields(record))
+
 
 _FORMATTERS = {"logfmt": LogfmtFormatter, "json": JsonFormatter}
 
 FORMATS = tuple(_FORMATTERS)
+
+LEVEL_NUMBERS = {"debug": logging.DEBUG, "info": logging.INFO, "warn": logging.WARNING, "error": logging.ERROR}
+"""Python's level for each of the names that Prometheus uses."""
+
 LEVELS = tuple(LEVEL_NUMBERS)
 
 _STANDARD_ERROR = 2
 
+
+class RepeatLimit:
+    """Admits each event once in ``QUIET_SECONDS``, and counts its repeats. Safe for threads."""
+
+    def __init__(self) -> None:
+        # Reentrant, because the garbage collector can log an error of asyncio while this thread holds the lock.
+        self._lock = threading.RLock()
+        self._periods: dict[Hashable, _QuietPeriod] = {}
+
+    def admit(self, key: Hashable, now: float) -> int | None:
+        """Record the event ``key`` at ``now``, in monotonic seconds.
+
+        Return None if the event is to be suppressed. Otherwise, return how many repeats were suppressed since the event
+        was last admitted.
+        """
+        with self._lock:
+            if key not in self._periods and len(self._periods) >= MAX_KEYS:
+                key = _FURTHER_EVENTS
+            period = self._periods.setdefault(key, _QuietPeriod(ends_at=now))
+            if now < period.ends_at:
+                period.suppressed += 1
+                return None
+            self._periods[key] = _QuietPeriod(ends_at=now + QUIET_SECONDS)
+            return period.suppressed
+
+
 _internal_errors = RepeatLimit()
+
+_LEVEL_NAMES = {number: name for name, number in LEVEL_NUMBERS.items()}
+_NEEDS_NO_QUOTES = re.compile(r"[^\s\"=\\\x00-\x1f\x7f]+")
+
+QUIET_SECONDS = 60.0
+"""How long the repeats of an event are suppressed after the event was logged."""
+
+MAX_KEYS = 100
+"""How many different events have a limit of their own. All further events share one limit."""
+
+_FURTHER_EVENTS = object()
+
+
+@dataclass(slots=True)
+class _QuietPeriod:
+    ends_at: float
+    suppressed: int = 0
 
 
 class Logger(logging.LoggerAdapter[logging.Logger]):
@@ -141,3 +206,21 @@ class _LibraryErrors(logging.Handler):
         # CancelledError is no Exception and no bug: uvicorn logs it for each response that a stop cuts short.
         if isinstance(error, Exception):
             _log.internal_error(error, during="callback", library=record.name)
+
+
+def _fields(record: logging.LogRecord) -> Iterator[tuple[str, str]]:
+    created = datetime.fromtimestamp(record.created, UTC)
+    yield "time", created.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    yield "level", _LEVEL_NAMES.get(record.levelno, record.levelname.lower())
+    yield "msg", record.getMessage()
+    for key, value in getattr(record, "fields", {}).items():
+        yield key, str(value)
+
+
+def _quote(value: str) -> str:
+    """Return ``value``, in quotes if necessary. Line breaks and control characters are escaped."""
+    if not is_printable(value):
+        return json.dumps(value, ensure_ascii=True)
+    if _NEEDS_NO_QUOTES.fullmatch(value):
+        return value
+    return json.dumps(value, ensure_ascii=False)

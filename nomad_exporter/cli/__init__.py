@@ -1,4 +1,4 @@
-"""The commands: the exporter itself, ``check`` and ``demo``."""
+"""The commands: the exporter itself, ``check``, ``init`` and ``demo``."""
 
 from nomad_exporter.cli.entry import main
 

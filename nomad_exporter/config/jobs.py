@@ -1,4 +1,4 @@
-"""The configuration for jobs: in which clusters they are read, how often, and what is exported about them."""
+"""The configuration for jobs and their service checks: what is read, how often, and what is exported."""
 
 from __future__ import annotations
 
@@ -8,8 +8,9 @@ from dataclasses import dataclass
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.intervals import MAX_AGE_INTERVALS, MAX_TIMEOUT_SHARE, PollConfig, reject_long_timeout
 from nomad_exporter.config.settings import Settings
+from nomad_exporter.config.tls import build_tls
 from nomad_exporter.discovery.trust import Seed
-from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.agent import Agent, Credentials
 from nomad_exporter.nomad.job_meta import meta_label
 
 DEFAULT_INTERVAL = 30.0
@@ -22,6 +23,9 @@ READ_SHARE = 1 / 3
 
 MAX_META_KEYS = 10
 """The maximum number of keys of ``meta``. Each key adds a label to a series of every job that has the key."""
+
+INTERVAL_SHARE = 1 / 2
+"""The interval between reads of checks, as a share of the interval between reads of jobs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,6 +51,19 @@ class JobsConfig:
     """Shell patterns over ``namespace/ID`` that select the critical jobs."""
     muted: tuple[str, ...] = ()
     """Shell patterns over ``namespace/ID`` that select the jobs that raise no alerts."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ChecksConfig:
+    """How the service checks of jobs are read. Durations are in seconds."""
+
+    nomad: bool | None = None
+    """Whether Nomad's own checks are read. None means that they are read only where ACLs are off."""
+    consul: Agent | None = None
+    """The Consul agent whose checks are read, or None if Consul's checks are not read."""
+    interval: float = DEFAULT_INTERVAL * INTERVAL_SHARE
+    timeout: float = READ_SECONDS
+    """The timeout for all requests of one read together."""
 
 
 def build_jobs_config(
@@ -109,3 +126,27 @@ def _meta_keys(settings: Settings) -> tuple[str, ...]:
             problem = f"must list keys that give different labels (got {first!r} and {key!r}, which both give {label})"
             raise ConfigError("jobs_meta", problem)
     return keys
+
+
+def build_checks_config(settings: Settings, jobs: JobsConfig) -> ChecksConfig:
+    """Return what ``settings`` say about service checks. Raises ConfigError."""
+    interval = jobs.interval * INTERVAL_SHARE
+    return ChecksConfig(
+        nomad=settings.nomad_checks,
+        consul=_build_consul(settings),
+        interval=interval,
+        timeout=min(READ_SECONDS, interval * MAX_TIMEOUT_SHARE),
+    )
+
+
+def _build_consul(settings: Settings) -> Agent | None:
+    url = settings.consul_address
+    if url is None:
+        return None
+    return Agent(
+        name="Consul",
+        address=url.address,
+        credentials=Credentials(settings.consul_token, settings.consul_token_file, url.user_info),
+        tls=build_tls(settings, "consul_"),
+        is_consul=True,
+    )

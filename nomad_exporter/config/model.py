@@ -9,10 +9,9 @@ from ipaddress import ip_network
 from pathlib import Path
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
-from nomad_exporter.config.checks import ChecksConfig, build_checks_config
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.intervals import PollConfig, build_poll_config, limit_requests, with_long_intervals
-from nomad_exporter.config.jobs import JobsConfig, build_jobs_config
+from nomad_exporter.config.jobs import ChecksConfig, JobsConfig, build_checks_config, build_jobs_config
 from nomad_exporter.config.parsers import ExternalUrl
 from nomad_exporter.config.settings import Settings
 from nomad_exporter.config.tls import build_tls

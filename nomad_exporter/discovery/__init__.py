@@ -16,23 +16,21 @@ the next one. ``discoverer.py`` schedules the rounds. ``round.py`` has the conte
 requests, all under one deadline. ``refresh.py`` is the round itself, which takes these steps:
 
 1. ``seeds.py`` asks each seed for its region, its ports and its servers.
-2. ``identity.py`` checks that each seed still leads to the known cluster.
+2. The round checks that each seed still leads to the known cluster.
 3. ``client_search.py`` reads the clients of each region.
 4. ``server_search.py`` finds the servers. Together with the clients, they form the ``Inventory`` of ``inventory.py``.
-   ``renames.py`` leaves out the old names of renamed servers, and ``missing_servers.py`` decides which dead servers the
-   region still needs.
+   The search leaves out the old names of renamed servers, and decides which dead servers the region still needs.
    ``client_token.py`` then lets a server test the token that clients are to receive.
    ``seed_addresses.py`` adds which of these agents answer only at the address of a seed.
 5. ``roster.py`` builds the roster, whose entries are defined in ``discovered_agent.py``. ``retention.py`` decides which
-   agents stay, and ``agent_names.py`` names them. ``presence.py`` says which agents still answer their polls.
+   agents stay, and ``presence.py`` says which agents still answer their polls.
 6. ``clones.py`` asks the former address of each node that has moved, to find machines that share a node ID.
 7. ``trust.py`` admits or refuses each address. No other module gives the credentials of a seed to a discovered address.
 
 After a round, ``fleet.py`` merges the discovered agents with the listed agents, which ``listed.py`` recognises.
-``node_names.py`` gives each node in the metrics the name of its agent.
 
 The other modules report the result: ``gaps.py`` to probes and to people, ``log.py`` to the log, and ``targets.py`` to
-Prometheus. ``plain_http.py`` finds the agents that receive a token unencrypted.
+Prometheus.
 
 A round fetches the list of nodes itself only if the store of regions has no recent list from a known server, as at the
 start. It requests ``/v1/node/ID`` for each node that is lost or has another port than the seed, and before Nomad 1.3

@@ -9,16 +9,17 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict, cannot_reach, describe_failure, in_brackets
-from nomad_exporter.base.text import format_list
+from nomad_exporter.base.text import format_count, format_list
 from nomad_exporter.discovery.clones import FormerAddress
 from nomad_exporter.discovery.cluster import Discovery, Region
 from nomad_exporter.discovery.discovered_agent import DiscoveredAgent
+from nomad_exporter.discovery.inventory import Servers
 from nomad_exporter.discovery.trust import TOKEN_REFUSALS, Refusal, refusal_remedy
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.mistakes import in_users_words
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 
 NO_SEED_REMEDY = (
     "Discovery goes on through the servers that it knows, but would find nothing after a restart. Do not restart the "
@@ -30,6 +31,14 @@ CLONE_REMEDY = (
     "after a no. Drain the node, and stop Nomad on these machines. On all but one, delete the folder client in "
     "data_dir. Then start Nomad on all of them, and make the node eligible again. Keep data_dir out of your machine "
     "images."
+)
+
+MAX_CANDIDATES = 10
+"""The most candidates that a message names."""
+
+_ADVICE = (
+    "Start each server that should run, or add a new one, before you restart any other server. If the cluster has "
+    "shrunk on purpose, follow the runbook NomadVotersMissing."
 )
 
 
@@ -174,3 +183,27 @@ def _describe_agent(agent: DiscoveredAgent) -> str:
     if agent.address is None:
         return agent.name
     return f"{agent.name} at {agent.address}"
+
+
+def find_unnamed_servers(discoveries: Iterable[Discovery]) -> Iterator[tuple[RegionKey, Verdict]]:
+    """Yield each region that lacks servers which are not monitored, with the verdict ``ready`` about these servers.
+
+    No poll fails for such a server. So this gap is its only sign, both in the list of problems and in ``ready``.
+    """
+    for discovery in discoveries:
+        for name, region in discovery.regions.items():
+            if region.inventory.servers.unnamed_count:
+                key = RegionKey(discovery.cluster, name)
+                message = _describe(key, region.inventory.servers)
+                remedy = Remedy(_ADVICE, nomad_command("server members", region=name))
+                yield key, Verdict(Question.READY, VerdictReason.NOT_DISCOVERED, message, remedy)
+
+
+def _describe(region: RegionKey, servers: Servers) -> str:
+    count = servers.unnamed_count
+    alive = format_count(len(servers.alive_members), "alive server")
+    shortage = f"The cluster {region.place} has {alive}, but its bootstrap_expect is {servers.expected}."
+    if not servers.candidates:
+        return f"{shortage} Gossip does not list {count} of the missing servers."
+    names = format_list(sorted(servers.candidates), limit=MAX_CANDIDATES)
+    return f"{shortage} It lacks {count} of {names}. Gossip does not tell a dead server from a replaced one."

@@ -39,7 +39,7 @@ class Servers:
     voters: frozenset[ServerKey] = frozenset()
     """The voters of the Raft configuration, including the voters that gossip lacks."""
     replaced: frozenset[str] = frozenset()
-    """The names of the failed or left servers that the region has done without. ``missing_servers.py`` finds them."""
+    """The names of the failed or left servers that the region has done without. ``server_search.py`` finds them."""
     candidates: frozenset[str] = frozenset()
     """The names of the failed or left servers of which some are missing and the others replaced, nobody knows which."""
     found_at: Mapping[str, float] = field(default_factory=dict)

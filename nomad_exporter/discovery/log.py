@@ -10,7 +10,6 @@ from nomad_exporter.base import logs
 from nomad_exporter.base.text import name_agents
 from nomad_exporter.discovery.cluster import Discovery, Region
 from nomad_exporter.discovery.gaps import NO_SEED_REMEDY, find_shared_ids, group_refused_agents
-from nomad_exporter.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_token
 from nomad_exporter.discovery.trust import Refusal, refusal_remedy
 from nomad_exporter.nomad.failures import failure_remedy
 
@@ -25,6 +24,8 @@ _UNTESTED_REMEDY = (
 )
 
 _log = logs.get_logger(__name__)
+
+PLAIN_HTTP_REMEDY = "Enable tls.http on the agents. Until then, everybody on the network path can read the token."
 
 
 class _Line(NamedTuple):
@@ -128,3 +129,21 @@ _LINE_FINDERS = (
     _refusal_lines,
     _clone_lines,
 )
+
+
+def agents_with_exposed_token(discovery: Discovery) -> list[str]:
+    """Return the names of the agents that receive a token over plain HTTP although the seed looks safe.
+
+    A seed looks safe if it is an https load balancer, or an agent on this machine. For any other seed with plain HTTP,
+    the configuration has already warned.
+    """
+    seed_addresses = [seed.agent.address for seed in discovery.seeds]
+    has_https_seed = any(address.scheme == "https" for address in seed_addresses)
+    has_only_local_seeds = all(address.is_local for address in seed_addresses)
+    names = []
+    for agent in discovery.agents:
+        if agent.address.scheme != "http" or not agent.credentials.has_token:
+            continue
+        if has_https_seed or (has_only_local_seeds and not agent.address.is_local):
+            names.append(agent.name)
+    return names

@@ -6,16 +6,15 @@ combines the gossip of the agent that discovery asked, the gossip of the monitor
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass, replace
 
 from nomad_exporter.agents.attribution import is_answer_of
 from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.discovery.inventory import Server, Servers, server_registration
-from nomad_exporter.discovery.missing_servers import with_missing_servers
 from nomad_exporter.discovery.presence import Presence
-from nomad_exporter.discovery.renames import find_old_names
 from nomad_exporter.discovery.round import MAX_SERVERS, DiscoveryError, RoundContext
 from nomad_exporter.discovery.seeds import DEFAULT_PORT_OFFSET, SeedInfo
 from nomad_exporter.discovery.trust import Refusal, may_leak_to_client, without_token
@@ -269,3 +268,119 @@ def _reported_voters(answers: Sequence[AgentSelf]) -> list[RaftServer]:
 def _voters_outside_gossip(voters: Iterable[RaftServer], members: Sequence[Member]) -> list[RaftServer]:
     """Return the voters that are no members of gossip. The Raft configuration does not have their names."""
     return [voter for voter in voters if not any(is_same_server(voter, member) for member in members)]
+
+
+def with_missing_servers(found: Servers, previous: Servers, listed: Set[str] = frozenset()) -> Servers:
+    """Return the servers that were ``found``, with each dead server as replaced, as a candidate, or else as missing.
+
+    A server that was replaced in the ``previous`` round stays replaced when another server dies.
+    ``listed`` has the gossip names of the servers that the configuration lists, and so expects.
+
+    Gossip lists a server that has died just like a server that was replaced, and forgets both after a day or three. So
+    only a count tells them apart: a region is *short* while fewer servers are alive than its ``bootstrap_expect``.
+
+    A server that dies while the exporter watches is missing until the region is no longer short. Of the servers that
+    were dead before, no more are missing than the region lacks. If there are more of these, they are only *candidates*.
+    """
+    dead = {member.name for member in found.members if member.is_given_up}
+    without_vote = [member for member in found.members if found.has_lost_vote(member)]
+    replaced = previous.replaced & dead
+    if not found.is_short:
+        left = {member.name for member in found.members if member.status == "left"}
+        return replace(found, replaced=replaced | left | {member.name for member in without_vote})
+
+    replaced |= {member.name for member in without_vote if _has_successor(member, found)}
+    expected = _expected_servers(previous).keys() | listed
+    candidates = frozenset(member.name for member in without_vote) - replaced - expected
+    servers = _with_forgotten_servers(replace(found, replaced=replaced, candidates=candidates), previous)
+
+    vacancies = _count_vacancies(servers)
+    if vacancies <= 0:
+        return replace(servers, replaced=replaced | candidates, candidates=frozenset())
+    if len(candidates) <= vacancies:
+        return replace(servers, candidates=frozenset())
+    return servers
+
+
+def _count_vacancies(servers: Servers) -> int:
+    """Return how many of the servers that a region lacks are neither known by name, nor voters that gossip lacks."""
+    keys = {key for member in servers.members for key in server_registration(member).server_keys}
+    return servers.unnamed_count - len(servers.voters - keys)
+
+
+def _has_successor(member: Member, servers: Servers) -> bool:
+    """Return whether an alive server has the address of a dead member."""
+    return bool(member.address) and any(alive.address == member.address for alive in servers.alive_members)
+
+
+def _expected_servers(servers: Servers) -> dict[str, Server]:
+    """Return the servers that are alive or missing, by name."""
+    known = {**servers.absent_voters, **servers.by_name}
+    return {name: server for name, server in known.items() if not servers.is_removed(server.member)}
+
+
+def _with_forgotten_servers(servers: Servers, previous: Servers) -> Servers:
+    """Return the servers, with those that gossip has forgotten since the ``previous`` round, if the region lacks them.
+
+    Gossip also forgets a dead server when it is pruned, and when all other servers have restarted.
+    """
+    ids = {member.id for member in servers.members if member.id}
+    absent_voters = {}
+    by_name = dict(servers.by_name)
+    for name, server in _expected_servers(previous).items():
+        member = server.member
+        if name in servers.by_name or member.id in ids or _has_successor(member, servers):
+            continue
+        if not servers.voters or servers.has_voter(server_registration(member)):
+            absent_voters[name] = server  # It may run, because one agent's silence about a voter proves nothing.
+        elif _count_vacancies(servers) > 0:
+            by_name[name] = server._replace(member=replace(member, status="left"))
+    return replace(servers, by_name=by_name, absent_voters=absent_voters)
+
+
+def find_old_names(
+    servers: Iterable[Server], known_names: Container[str], is_answering: Callable[[Server], bool]
+) -> set[str]:
+    """Return the gossip names that another name with the same Raft ID has replaced. Each ID keeps at least one name.
+
+    ``known_names`` are the names that the previous round has kept. ``is_answering`` says whether a server answers under
+    its own name, and is called only for servers that share their ID.
+
+    Gossip knows servers by name. After a rename, it lists the ID twice: the old name stays alive for most of a minute,
+    and then stays as failed or left for a day or more. A copy of a data directory also gives one ID two names. But then
+    both names answer, and both must stay monitored.
+    """
+    by_id: dict[str, list[Server]] = defaultdict(list)
+    for server in servers:
+        if server.member.id:
+            by_id[server.member.id].append(server)
+
+    old_names: set[str] = set()
+    for with_same_id in by_id.values():
+        if len(with_same_id) > 1:
+            members = [server.member for server in with_same_id]
+            answering = [server.member for server in with_same_id if is_answering(server)]
+            old_names.update(_replaced_names(members, answering, known_names))
+    return old_names
+
+
+def _replaced_names(
+    members: Sequence[Member], answering: Container[Member], known_names: Container[str]
+) -> Iterator[str]:
+    """Yield the old names among ``members``, which all have the same ID."""
+
+    def claim_to_id(member: Member) -> tuple[bool, bool, bool, bool]:
+        # If the server dies after its rename, neither name is alive. The old name must not return then.
+        return member in answering, not _is_given_up(member), member.name in known_names, member.status != "left"
+
+    owner = max(members, key=claim_to_id)
+    for member in members:
+        if member in answering or claim_to_id(member) == claim_to_id(owner):
+            continue
+        # A member that is alive at another address may be a second machine, which only the exporter does not reach.
+        if _is_given_up(member) or member.address == owner.address:
+            yield member.name
+
+
+def _is_given_up(member: Member) -> bool:
+    return server_registration(member).is_given_up

@@ -1,12 +1,14 @@
-"""The report on a drain: the answer about the client, and a report on each of its jobs."""
+"""The report on a drain, as ``check`` prints it: the answer about the client, and a report on each of its jobs."""
 
 from __future__ import annotations
 
+import json
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from nomad_exporter.agents.judge.reasons import DRAIN_QUESTION
 from nomad_exporter.base.text import printable
 from nomad_exporter.drain.judge.forecast import DrainOutcome, Forecast, find_unrest, forecast_drain
 from nomad_exporter.drain.judge.moving_groups import find_move
@@ -16,8 +18,9 @@ from nomad_exporter.jobs.read.endpoints.fields import shown
 from nomad_exporter.jobs.report.doubt import Doubt, explain, with_note
 from nomad_exporter.jobs.report.entries import key_labels, region_labels
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.output.reports.lines import remedy_lines, report_lines
 from nomad_exporter.output.reports.remedy import NO_REMEDY, Remedy
-from nomad_exporter.output.reports.report import OK_REASON, CheckState, Report, downgrade
+from nomad_exporter.output.reports.report import OK_REASON, CheckState, Report, downgrade, to_dict
 
 
 class _Row(NamedTuple):
@@ -153,3 +156,17 @@ def _describe_coverage(namespaces: Sequence[str]) -> str:
     if not namespaces:
         return "No allocation is seen in any namespace."
     return f"This covers {name_namespaces(namespaces)}."
+
+
+def format_drain_lines(report: DrainReport) -> str:
+    """Return a line with the answer, a line for each job on the client, and one indented line per remedy."""
+    failing = [job for job in report.jobs if not job.ok]
+    lines = report_lines(DRAIN_QUESTION, [report.answer, *report.jobs])
+    return "\n".join([*lines, *remedy_lines(failing or [report.answer])])
+
+
+def format_drain_json(report: DrainReport) -> str:
+    """Return a JSON object with the keys of the other questions, and with the list ``jobs``."""
+    jobs = [{"state": job.state.name, **to_dict(job)} for job in report.jobs]
+    document = {"verdict": DRAIN_QUESTION, **to_dict(report.answer), "state": report.state.name, "jobs": jobs}
+    return json.dumps(document, indent=2)

@@ -6,7 +6,7 @@ A request passes these modules, from its first byte to the response:
 - ``accept``: accepts the connection and performs the handshake, with the context that ``tls`` builds
 - ``connection_limit``: chooses a connection to close if there are too many
 - ``protocol``: limits the duration of each request and response, and has ``request_limits`` check the sizes
-- ``uvicorn``: reads the request, and later writes the response to ``transport``
+- ``uvicorn``: reads the request, and later writes the response
 - ``asgi``: turns the request into an ``http.Request``, and sends the ``http.Response``
 - ``guard``: applies the rate limit, and has ``passwords`` verify the password
 - ``lanes``: runs slow handlers in threads

@@ -18,8 +18,7 @@ from nomad_exporter.http_server.http import Response, serialize_last
 from nomad_exporter.http_server.request_limits import RefusedRequest, RequestChecker
 from nomad_exporter.http_server.tasks import start_task
 from nomad_exporter.http_server.tls import has_allowed_name
-from nomad_exporter.http_server.transport import BatchingTransport
-from nomad_exporter.http_server.uvicorn import KEEP_ALIVE_SECONDS, http_protocols
+from nomad_exporter.http_server.uvicorn import KEEP_ALIVE_SECONDS, BatchingTransport, http_protocols
 
 MAX_UNREAD = 16
 """The maximum number of large responses that wait for their clients to read them. Each can have megabytes.

@@ -1,5 +1,7 @@
 """The subject ``jobs``: whether the work of a region runs as it should.
 
+``states.py``, ``causes.py`` and ``errors.py`` are closed lists, in which each name has one row with all its facts.
+
 ``read/`` asks a server for the facts, and ``judge/`` gives each job its state. ``report/`` answers a question about
-some jobs, and ``differences.py`` finds the events for the log. Jobs never affect ``live``, ``ready`` or ``quorum``.
+some jobs, and ``events.py`` finds the events for the log. Jobs never affect ``live``, ``ready`` or ``quorum``.
 """

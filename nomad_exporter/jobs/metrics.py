@@ -1,10 +1,14 @@
-"""Families about the jobs of a region. Runs count under their parent, and no series is about a single run."""
+"""Families about the jobs of a region, and about the reads of their service checks.
+
+Runs count under their parent, and no series is about a single run.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
 from functools import cache
 
+from nomad_exporter.jobs.checks.summary import SummedChecks
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.check_results import GroupChecks
 from nomad_exporter.jobs.read.model import Capability, Deployment, Group, Job, JobKind, Outcome, Runs
@@ -291,3 +295,29 @@ def job_metrics(meta_keys: tuple[str, ...]) -> SubjectMetrics[JudgedJobs, Judged
         item_identity=_identity,
         items_per_hour=JOBS_PER_HOUR,
     )
+
+
+def _monitored(checks: SummedChecks) -> Samples:
+    monitored = [((provider,), 1) for provider in sorted(checks.providers)]
+    return monitored + [((provider,), 0) for provider in checks.region.omissions]
+
+
+def _oldest_result(checks: SummedChecks) -> Samples:
+    return one(checks.oldest.wall) if checks.oldest else ()
+
+
+CHECK_METRICS: SubjectMetrics[SummedChecks, Hashable] = SubjectMetrics(
+    region_families=(
+        region_family(
+            "nomad_cluster_checks_monitored",
+            "Whether the service checks of this provider are read; absent if no job has such checks.",
+            _monitored,
+            ("provider",),
+        ),
+        region_family(
+            "nomad_cluster_checks_oldest_result_timestamp_seconds",
+            "When the oldest known result of a service check was read.",
+            _oldest_result,
+        ),
+    )
+)

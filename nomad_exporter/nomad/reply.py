@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field
+from datetime import UTC
+from email.utils import parsedate_to_datetime
+from functools import lru_cache
 from typing import Protocol
 
 from nomad_exporter.nomad.agent import Secret
@@ -11,6 +14,9 @@ from nomad_exporter.nomad.failures import Failure
 
 JobsToken = bool | Secret
 """Whether a request has the jobs token. A Secret is a tested jobs token, and replaces what the file has now."""
+
+_LENGTH = len("Wed, 30 Dec 2026 11:00:00 GMT")
+_PLAUSIBLE_YEARS = range(2015, 2100)
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,3 +61,20 @@ class Send(Protocol):
         With ``accepts_gzip``, the agent may compress the body. The reply has the decompressed body.
         With ``with_jobs_token``, the agent's jobs token is sent instead of its agent token, if it has a jobs token.
         """
+
+
+def decode_date(reply: Reply) -> float | None:
+    """Return the Unix time of a reply, rounded down to a second. Return None if the reply has no plausible date."""
+    header = reply.headers.get(b"date", b"")
+    return _parse(header) if len(header) == _LENGTH else None
+
+
+@lru_cache(maxsize=16)  # All agents send the same text during a second.
+def _parse(header: bytes) -> float | None:
+    try:
+        date = parsedate_to_datetime(header.decode("ascii"))
+    except (ValueError, OverflowError):
+        return None
+    if date.tzinfo != UTC or date.year not in _PLAUSIBLE_YEARS:
+        return None
+    return date.timestamp()

@@ -9,10 +9,9 @@ from typing import Generic, TypeVar
 
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.nomad.bounded import TooMany
-from nomad_exporter.nomad.dates import decode_date
 from nomad_exporter.nomad.decoding import ERRORS
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.reply import JobsToken, Reply, Send
+from nomad_exporter.nomad.reply import JobsToken, Reply, Send, decode_date
 from nomad_exporter.nomad.sizes import MIB
 from nomad_exporter.nomad.statuses import classify_status
 

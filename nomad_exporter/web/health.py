@@ -1,4 +1,4 @@
-"""``/health/live``, ``/health/ready`` and ``/health/quorum``: the verdicts as JSON."""
+"""``/health``, which repeats the health of an agent, and ``/health/live``, ``/health/ready`` and ``/health/quorum``."""
 
 from __future__ import annotations
 
@@ -7,20 +7,23 @@ from typing import Any
 
 import msgspec
 
+from nomad_exporter.agents.bridge import error_response, repeat_health
 from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.cluster import cluster_verdict
 from nomad_exporter.agents.judge.details import verdict_age
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.report import (
+    NO_AGENT,
     build_cluster_report,
     build_gap_report,
     build_report,
+    clusters_to_dict,
     clusters_with_quorum,
+    summarize,
 )
-from nomad_exporter.agents.judge.summaries import NO_AGENT, clusters_to_dict, summarize
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
-from nomad_exporter.http_server.http import JSON, Request, Response
+from nomad_exporter.http_server.http import JSON, HTTPError, Request, Response
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.output.reports.report import to_dict
 from nomad_exporter.problems.situation.expected_agents import Expected, find_expected
@@ -32,6 +35,7 @@ from nomad_exporter.web.selection import (
     find_selection_gap,
     require_clusters,
     require_selection,
+    select_agent,
     select_agents,
 )
 from nomad_exporter.web.site import Site
@@ -129,3 +133,15 @@ def _report(expected: Expected, question: Question, now: Instant, shared_names: 
     if partly_checked:
         summary["message"] += f" Known by Nomad's own health check only: {format_list(partly_checked)}."
     return {**summary, "failing": [to_dict(report) for report in reports]}
+
+
+def bridge(site: Site, request: Request, now: Instant) -> Response:
+    """Return the health of one agent. An invalid request gets a 400, and an unknown agent gets a 404."""
+    gap = find_selection_gap(Question.LIVE, site, request)
+    if gap:
+        return error_response(503, gap.message)
+    try:
+        snapshot = select_agent(site, request, now).snapshot
+        return repeat_health(snapshot, request, now, site.thresholds.max_health_age)
+    except HTTPError as error:
+        return error_response(error.status_code, error.detail)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from nomad_exporter.agents.judge.summaries import NO_AGENT
+from nomad_exporter.agents.judge.report import NO_AGENT
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.http_server.http import HTTPError, Request, Response
 from nomad_exporter.jobs.judge.region import GapReason

@@ -9,8 +9,7 @@ from functools import partial
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.http_server.http import Request, Response
-from nomad_exporter.web.bridge import bridge
-from nomad_exporter.web.health import probe, quorum
+from nomad_exporter.web.health import bridge, probe, quorum
 from nomad_exporter.web.health_jobs import jobs
 from nomad_exporter.web.health_problems import problems
 from nomad_exporter.web.management import healthy, ready, reload

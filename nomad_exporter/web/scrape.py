@@ -17,7 +17,7 @@ from nomad_exporter.http_server.http import Request, Response
 from nomad_exporter.output.metrics.formats import Format, Section, choose_format, encode, render_sections
 from nomad_exporter.problems.metrics import PROBLEMS, alert_sections
 from nomad_exporter.problems.situation.verdicts import judge_alike, judge_clusters
-from nomad_exporter.regions.render import RenderedListing, region_sections
+from nomad_exporter.regions.metrics import RenderedListing, region_sections
 from nomad_exporter.web.selection import select_agents
 from nomad_exporter.web.site import Site
 

@@ -16,7 +16,7 @@ from nomad_exporter.output.events.event import DatedEvent
 from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.record.record import Record
 from nomad_exporter.problems.situation.knowledge import Knowledge
-from nomad_exporter.regions.render import RenderedListing, render_listing
+from nomad_exporter.regions.metrics import RenderedListing, render_listing
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.web.self_metrics import SelfMetrics
 

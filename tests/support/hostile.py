@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from nomad_exporter.nomad.agent import Address, Scheme
-from nomad_exporter.nomad.raft_configuration import RAFT_SERVERS_LIMIT
 from nomad_exporter.nomad.sources import MEMBERS, SELF
+from nomad_exporter.nomad.sources.agent_self import RAFT_SERVERS_LIMIT
 from nomad_exporter.nomad.sources.members import LISTED_LIMIT, MEMBERS_LIMIT
 from tests.support.agents import Script, free_port, scripted
 from tests.support.recordings import situation

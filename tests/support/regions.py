@@ -9,8 +9,8 @@ from nomad_exporter.app.node_subject import node_subject
 from nomad_exporter.config.model import build_config
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.regions.listing import AskedServer
+from nomad_exporter.regions.metrics import render_listing
 from nomad_exporter.regions.reader import RegionReader
-from nomad_exporter.regions.render import render_listing
 from nomad_exporter.regions.store import RegionStore
 from tests.support.settings import settings
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.jobs.judge.region import RegionJobs
-from nomad_exporter.nodes.differences import KnownNodes
+from nomad_exporter.nodes.events import KnownNodes
 from nomad_exporter.output.events.limits import BURST_SECONDS
 from nomad_exporter.output.events.log import EventLog
 from nomad_exporter.problems.watch.watch import Watch

@@ -25,7 +25,7 @@ from statistics import mean
 from typing import Any, NamedTuple
 
 from nomad_exporter.app.interpreter import GC_THRESHOLDS
-from nomad_exporter.app.room_subject import READ_SECONDS
+from nomad_exporter.app.job_subjects import READ_SECONDS
 from nomad_exporter.base.clock import now
 from nomad_exporter.config.parsers import agent_url
 from nomad_exporter.drain.room.read import read_room

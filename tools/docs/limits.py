@@ -19,9 +19,9 @@ from nomad_exporter.jobs.read.endpoints.fields import NAME_LIMIT
 from nomad_exporter.jobs.read.session import BODY_LIMIT, MAX_SINGLE_REQUESTS
 from nomad_exporter.nodes.metrics import NODES_PER_HOUR
 from nomad_exporter.nodes.read import source as nodes
-from nomad_exporter.nodes.read.decoding import DRIVERS_LIMIT
 from nomad_exporter.nodes.read.history import HISTORIES_LIMIT
-from nomad_exporter.nomad import bounded, raft_configuration
+from nomad_exporter.nodes.read.source import DRIVERS_LIMIT
+from nomad_exporter.nomad import bounded
 from nomad_exporter.nomad.client import sockets, stream
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.session import NomadRequest
@@ -147,7 +147,7 @@ INTERNAL_LIMITS = (
         f"99 headers, and {format_size(stream.OVERHEAD_BYTES)}",
         "the poll fails with `protocol`",
     ),
-    Limit("servers in a Raft configuration", str(raft_configuration.RAFT_SERVERS_LIMIT), _INVALID),
+    Limit("servers in a Raft configuration", str(agent_self.RAFT_SERVERS_LIMIT), _INVALID),
     Limit("task drivers of a node", str(DRIVERS_LIMIT), "the rest is left out; unhealthy drivers are exported first"),
     Limit("parameters in a query", str(responder.MAX_PARAMETERS), "the exporter answers 400"),
     Limit("bytes of an ID, an address or any other text", str(TEXT_LIMIT), _INVALID),

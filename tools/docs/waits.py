@@ -11,7 +11,7 @@ from nomad_exporter.jobs import states
 from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.checks.summary import LASTING_SECONDS
 from nomad_exporter.jobs.judge import clients
-from nomad_exporter.jobs.judge.periodic import LAUNCH_GRACE
+from nomad_exporter.jobs.judge.runs import LAUNCH_GRACE
 from nomad_exporter.jobs.read.model import STALL_SECONDS
 from nomad_exporter.problems.finders import jobs as of_jobs
 from nomad_exporter.problems.finders import nodes as of_nodes

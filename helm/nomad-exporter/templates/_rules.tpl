@@ -77,7 +77,7 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
 {{- end }}
 
 {{/*
-Give the alerts from telemetry the meta of their job, as nomad_exporter/cli/init/meta_join.py does.
+Give the alerts from telemetry the meta of their job, as nomad_exporter/cli/init/rules.py does.
 Call with a list of the group of these alerts and the keys.
 */}}
 {{- define "nomad-exporter.joinMeta" -}}

@@ -1,7 +1,6 @@
 """The metrics of agents: one table of families for each source, and for each other topic.
 
-``catalogue.py`` lists all tables. ``render.py`` fills them after each poll, and ``page.py`` joins the lines at a
-scrape.
+``render.py`` lists all tables, and fills them after each poll. ``page.py`` joins the lines at a scrape.
 """
 
 from __future__ import annotations

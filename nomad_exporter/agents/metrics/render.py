@@ -13,10 +13,10 @@ from nomad_exporter.agents.budget import ValueBudget
 from nomad_exporter.agents.chains import chain_of_agent
 from nomad_exporter.agents.metrics import ANSWERS
 from nomad_exporter.agents.metrics.agent_self import INFO, registered_info, unknown
-from nomad_exporter.agents.metrics.catalogue import NAMES
 from nomad_exporter.agents.metrics.expiry import EXPIRY
-from nomad_exporter.agents.metrics.polls import AGENT_INFO, OMITTED, POLLS, Omitted
+from nomad_exporter.agents.metrics.polls import AGENT_INFO, OMITTED, OMITTED_FAMILIES, POLLS, Omitted
 from nomad_exporter.agents.metrics.transitions import TRANSITIONS
+from nomad_exporter.agents.metrics.verdicts import CLUSTERS, VERDICTS
 from nomad_exporter.agents.snapshot import Snapshot, SourceState
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.models import AgentSelf, Role
@@ -47,6 +47,24 @@ SeriesKey = tuple[str, tuple[str, ...]]
 
 _NEW_BUDGET: ValueBudget[SeriesKey] = ValueBudget(SERIES_PER_HOUR, 3600.0)
 _NEVER = Instant(-math.inf, -math.inf)
+
+CATALOGUE: tuple[tuple[Family[Any], ...], ...] = (
+    (AGENT_INFO,),
+    CLUSTERS,
+    VERDICTS,
+    EXPIRY,
+    POLLS,
+    (OMITTED,),
+    TRANSITIONS,
+    *ANSWERS.values(),
+    (OMITTED_FAMILIES,),
+)
+"""The tables of families, in the order of the exposition."""
+
+_FULL_NAMES = frozenset(family.name for table in CATALOGUE for family in table)
+
+NAMES = _FULL_NAMES | {name.removesuffix("_total") for name in _FULL_NAMES}
+"""The names that an unknown stat must not take. OpenMetrics names a counter without the suffix of its samples."""
 
 
 class RenderedAnswer(Struct, frozen=True):

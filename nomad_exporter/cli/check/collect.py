@@ -8,6 +8,7 @@ schedule, so it polls these servers again in a few rounds.
 from __future__ import annotations
 
 import time
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cache
 from typing import Any, NamedTuple
@@ -15,12 +16,11 @@ from typing import Any, NamedTuple
 from nomad_exporter.agents.outdated import is_first_answer_of_follower
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
-from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.agents.snapshot import Leadership, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.app.open_files import raise_file_limit
 from nomad_exporter.base.clock import Clock, Instant, now
 from nomad_exporter.cli.check.budget import UNLIMITED, CheckBudget, plan_budget
-from nomad_exporter.cli.check.leaders import find_leader_candidates
 from nomad_exporter.cli.check.polls import Readings, poll_once
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
@@ -136,7 +136,7 @@ class Collector:
         """Poll the ``configured`` agents that may lead a polled server. Leave time to poll that server again."""
         seconds = min(LEADER_SECONDS, deadline.since(self._clock()) - REPLICATION_SECONDS)
         if seconds > 0:
-            self.poll(find_leader_candidates(self.snapshots(), configured), (SELF,), seconds)
+            self.poll(_find_leader_candidates(self.snapshots(), configured), (SELF,), seconds)
 
     def poll_servers_behind(self, deadline: Instant, sleep: Callable[[float], object]) -> None:
         """Poll ``self`` again for each server that seems behind its leader, as long as there is time for it.
@@ -200,3 +200,38 @@ def _is_unidentified(snapshot: Snapshot) -> bool:
 def _may_be_another_agent(snapshot: Snapshot) -> bool:
     """Return whether only ``health`` was answered for a server that has failed or left."""
     return snapshot.agent.is_given_up_server and snapshot[HEALTH].answer is not None and snapshot[SELF].last is None
+
+
+def _find_leader_candidates(polled: Sequence[Snapshot], configured: Iterable[Agent]) -> list[Agent]:
+    """Return the ``configured`` agents that may be the leader of a ``polled`` server, and were not polled themselves.
+
+    These are the agents at the host that a server names as its leader. If no agent is configured at that host, every
+    agent of the cluster that may be a server is a candidate.
+
+    ``check --agent s2`` selects only a follower. To see whether that follower is behind, the check must poll its
+    leader.
+    """
+    missing = _find_missing_leaders(polled)
+    if not missing:
+        return []
+    polled_agents = {snapshot.agent for snapshot in polled}
+    possible_servers = [agent for agent in configured if not agent.is_client and agent not in polled_agents]
+    by_host: dict[tuple[str, str], list[Agent]] = defaultdict(list)
+    for agent in possible_servers:
+        by_host[agent.cluster, agent.address.host].append(agent)
+    candidates: set[Agent] = set()
+    clusters_to_search = set()
+    for cluster, rpc_address in missing:
+        host = rpc_address.rpartition(":")[0].strip("[]")
+        if (cluster, host) in by_host:
+            candidates.update(by_host[cluster, host])
+        else:
+            clusters_to_search.add(cluster)
+    return [agent for agent in possible_servers if agent in candidates or agent.cluster in clusters_to_search]
+
+
+def _find_missing_leaders(polled: Sequence[Snapshot]) -> set[Leadership]:
+    """Return the leaders that a polled server names, but that no polled server claims to be."""
+    named = {snapshot.leadership for snapshot in polled if snapshot.leadership}
+    claimed = {snapshot.leadership for snapshot in polled if snapshot.is_leader}
+    return named - claimed

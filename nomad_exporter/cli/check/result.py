@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from nomad_exporter.agents.judge.reasons import Question
-from nomad_exporter.agents.judge.summaries import clusters_to_dict, summarize
+from nomad_exporter.agents.judge.report import clusters_to_dict, summarize
 from nomad_exporter.output.reports.lines import join_lines, remedy_lines, report_lines, to_plain_text
 from nomad_exporter.output.reports.report import CheckState, Report, downgrade, to_dict, worst_first
 

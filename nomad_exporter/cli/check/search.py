@@ -3,25 +3,31 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import replace
+from functools import partial
 
 from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.report import build_gap_report
 from nomad_exporter.agents.judge.verdict import Verdict
+from nomad_exporter.agents.node_name import with_node_name
 from nomad_exporter.agents.nomad_names import find_by_nomad_name, nomad_name
+from nomad_exporter.agents.poller import Wire, poll
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.clock import Instant, now
 from nomad_exporter.base.text import format_list, list_known
-from nomad_exporter.cli.check.left_servers import with_left_servers
-from nomad_exporter.cli.check.names import ask_for_names
 from nomad_exporter.cli.check.nodes import Histories, ListedNodes, explain_unpolled, list_nodes, read_histories
-from nomad_exporter.discovery.cluster import Discovery, by_cluster, with_seeds
+from nomad_exporter.cli.check.threads import run_until
+from nomad_exporter.discovery.cluster import Discovery, Region, by_cluster, with_admissions, with_seeds
+from nomad_exporter.discovery.discovered_agent import DiscoveredAgent
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.gaps import find_failures, find_gap, find_refusals
-from nomad_exporter.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_token
+from nomad_exporter.discovery.inventory import server_registration
+from nomad_exporter.discovery.log import PLAIN_HTTP_REMEDY, agents_with_exposed_token
 from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
@@ -30,6 +36,7 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
+from nomad_exporter.nomad.sources import MEMBERS, SELF
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.output.reports.report import Report
 from nomad_exporter.problems.situation.expected_agents import Expected, find_expected
@@ -39,6 +46,8 @@ DISCOVERY_SHARE = 0.5
 
 _PLAIN_NAME = re.compile(r"[A-Za-z0-9_.-]+")
 """A name that needs no escaping in a filter."""
+
+MAX_THREADS = 32
 
 
 class Search:
@@ -96,7 +105,7 @@ class Search:
         """Add the servers with the unknown names that gossip lists as left, for this attempt only."""
         unknown = set(self._unknown_names())
         count_before = len(self.agents)
-        self._use([with_left_servers(discovery, unknown) for discovery in self._discoveries])
+        self._use([_with_left_servers(discovery, unknown) for discovery in self._discoveries])
         if len(self.agents) > count_before and self._unknown_names():
             self._look_up_names(deadline, warn)
 
@@ -227,3 +236,60 @@ class Search:
         if exposed:
             lines.append(f"The token is sent to {format_list(exposed)} over plain HTTP. {PLAIN_HTTP_REMEDY}")
         return lines
+
+
+def _with_left_servers(discovery: Discovery, names: Set[str]) -> Discovery:
+    """Return the discovery with each removed server that has one of the ``names``, with or without its region.
+
+    Autopilot removes a server that has died or is cut off. A running exporter remembers such a server. A check has no
+    memory, so unless the region lacks just that server, its discovery takes it for one that was removed on purpose.
+    """
+    regions = {}
+    for region_name, region in discovery.regions.items():
+        named = {
+            server.key: server
+            for server in _left_servers(region, region_name)
+            if server.name in names or server.registration.name in names
+        }
+        # A roster must have its servers before its clients.
+        regions[region_name] = replace(region, roster={**named, **region.roster})
+    return with_admissions(replace(discovery, regions=regions), discovery)
+
+
+def _left_servers(region: Region, region_name: str) -> Iterator[DiscoveredAgent]:
+    """Yield the removed servers, unless an agent on the roster has taken over the name or the address."""
+    taken_names = {agent.own_name for agent in region.roster.values()}
+    taken_addresses = {agent.address for agent in region.roster.values()}
+    servers = region.inventory.servers
+    for member, address in servers.by_name.values():
+        name = member.name.removesuffix(f".{region_name}")
+        if servers.is_removed(member) and name not in taken_names and address not in taken_addresses:
+            yield DiscoveredAgent(server_registration(member), name, address, is_alive=False, name=name)
+
+
+def ask_for_names(agents: Sequence[Agent], deadline: Instant, warn: Warn) -> list[Snapshot]:
+    """Return a snapshot of each agent, with the answers about names that have arrived by the ``deadline``."""
+    snapshots = {agent: Snapshot(agent) for agent in agents}
+    credentials = SharedCredentials(warn=warn)
+    network = Network()
+
+    def ask(agent: Agent) -> None:
+        if deadline.since(now()) <= 0:
+            return
+        with closing(Transport(agent, credentials, network)) as wire:
+            snapshots[agent] = _poll_names(agent, wire, deadline)
+
+    # Discovery already knows the names of its clients.
+    questions = [partial(ask, agent) for agent in agents if not agent.is_discovered_client]
+    run_until(deadline, now, questions, MAX_THREADS)
+    return list(snapshots.values())
+
+
+def _poll_names(agent: Agent, wire: Wire, deadline: Instant) -> Snapshot:
+    """Poll an agent for its own name, and a server also for the names of the other servers."""
+    seconds = deadline.since(now())
+    reading = with_node_name(poll(SELF, wire, now, seconds), None, wire.get, now, seconds)
+    snapshot, _ = apply(Snapshot(agent), reading)
+    if snapshot.server_answer:
+        snapshot, _ = apply(snapshot, poll(MEMBERS, wire, now, deadline.since(now())))
+    return snapshot

@@ -2,24 +2,24 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from importlib import resources
 from importlib.resources.abc import Traversable
 from pathlib import Path
+from typing import Any
 
 from nomad_exporter.cli.init.alerts_file import read_changes
 from nomad_exporter.cli.init.endpoint import Endpoint
-from nomad_exporter.cli.init.grafana import format_dashboard_provider, format_data_source, link_dashboard
 from nomad_exporter.cli.init.job import ExporterJob, NoJob
 from nomad_exporter.cli.init.job_text import format_job
-from nomad_exporter.cli.init.meta_join import join_meta
-from nomad_exporter.cli.init.prometheus import format_prometheus_config
-from nomad_exporter.cli.init.rules import RuleChanges, change_rules, list_alerts, list_severities
+from nomad_exporter.cli.init.prometheus import SCRAPE_INTERVAL, format_prometheus_config
+from nomad_exporter.cli.init.rules import RuleChanges, change_rules, join_meta, list_alerts, list_severities
 from nomad_exporter.cli.init.scrape_jobs import plan_scrape_jobs
 from nomad_exporter.cli.init.side_effects import list_side_effects
 from nomad_exporter.cli.init.survey import Cluster
-from nomad_exporter.cli.init.yaml_text import parse_yaml
+from nomad_exporter.cli.init.yaml_text import format_yaml, parse_yaml
 
 POLICY = Path("nomad/policy.hcl")
 JOBS_POLICY = Path("nomad/jobs-policy.hcl")
@@ -42,6 +42,14 @@ EXPORTER_IN_LINKS = '{{ . | first | label "instance" }}'
 
 _LOOKUP_IN_LINKS = re.compile(r"\{\{ with .*\{\{ end \}\}(?=/runbooks#)")
 """Matches the whole template before the path of a runbook, which is empty while Prometheus scrapes no exporter."""
+
+_DATA_SOURCE = "Prometheus (Nomad)"
+"""The name of the provisioned data source. With the name "Prometheus", it could replace one of the user's."""
+
+_RUNBOOKS_VARIABLE = "runbooks"
+
+_EXPORTER_IN_LINKS = "http://$1/"
+"""How the query of that variable begins a link. ``$1`` is the address at which Prometheus scrapes an exporter."""
 
 
 def read_rule_changes(alerts_file: Path | None) -> RuleChanges:
@@ -76,8 +84,8 @@ def build_release_files(
         files[path] = change_rules(rules, changes)
     for path in _select(files, _DASHBOARD_FILES):
         files[path] = link_dashboard(files[path], endpoint, changes.runbooks)
-    files[PROVISIONING / "dashboards/nomad-exporter.yml"] = format_dashboard_provider(directory / DASHBOARDS)
-    files[PROVISIONING / "datasources/nomad-exporter.yml"] = format_data_source()
+    files[PROVISIONING / "dashboards/nomad-exporter.yml"] = _format_dashboard_provider(directory / DASHBOARDS)
+    files[PROVISIONING / "datasources/nomad-exporter.yml"] = _format_data_source()
     return files
 
 
@@ -119,3 +127,57 @@ def _link_runbooks(rules: str, endpoint: Endpoint) -> str:
         # The alert about a missing exporter keeps its lookup, because it has no link if no exporter is left.
         rules = _LOOKUP_IN_LINKS.sub(link, rules)
     return rules.replace(f"http://{EXPORTER_IN_LINKS}", link)
+
+
+def link_dashboard(text: str, endpoint: Endpoint, runbooks: str) -> str:
+    """Return a dashboard that opens on the provisioned data source.
+
+    Its links lead to the address ``runbooks``, or to the exporter if that address is empty.
+    """
+    dashboard = json.loads(text)
+    variables = dashboard["templating"]["list"]
+    for index, variable in enumerate(variables):
+        if variable["type"] == "datasource":
+            # Select it by name, because Grafana's provisioning fails if we give an existing data source a new uid.
+            variable["current"] = {"text": _DATA_SOURCE, "value": _DATA_SOURCE}
+        if variable["name"] == _RUNBOOKS_VARIABLE:
+            variables[index] = _link_variable(variable, endpoint, runbooks)
+    return json.dumps(dashboard, indent=0, ensure_ascii=False) + "\n"
+
+
+def _link_variable(variable: dict[str, Any], endpoint: Endpoint, runbooks: str) -> dict[str, Any]:
+    if not runbooks and endpoint.external_url:
+        runbooks = f"{endpoint.external_url}/runbooks"
+    if not runbooks:
+        link = f"{endpoint.scheme}://$1{endpoint.route_prefix}/"
+        return {**variable, "query": variable["query"].replace(_EXPORTER_IN_LINKS, link)}
+    return {
+        "type": "textbox",
+        "name": variable["name"],
+        "label": variable["label"],
+        "query": runbooks,
+        "current": {"text": runbooks, "value": runbooks},
+    }
+
+
+def _format_dashboard_provider(dashboards: Path) -> str:
+    """Return the file that loads the directory ``dashboards`` into Grafana's folder *Nomad*."""
+    # Grafana would read a single dollar sign as the start of an environment variable.
+    path = str(dashboards.resolve()).replace("$", "$$")
+    provider = {"name": "nomad-exporter", "folder": "Nomad", "options": {"path": path}}
+    comment = "Grafana must be able to read this path. If you move the dashboards, change the path."
+    return format_yaml({"apiVersion": 1, "providers": [provider]}, comment)
+
+
+def _format_data_source() -> str:
+    """Return the file that adds the local Prometheus as a data source."""
+    # This data source is not the default, because Grafana does not start with two provisioned defaults.
+    source = {
+        "name": _DATA_SOURCE,
+        "type": "prometheus",
+        "access": "proxy",
+        "url": "http://localhost:9090",
+        "jsonData": {"timeInterval": SCRAPE_INTERVAL},
+    }
+    comment = "Keep timeInterval equal to the scrape interval of Prometheus, or graphs have gaps."
+    return format_yaml({"apiVersion": 1, "datasources": [source]}, comment)

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import os
 import shlex
+import socket
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import click
@@ -19,16 +20,19 @@ from nomad_exporter.cli.init.outdated import Review, review_alertmanager
 from nomad_exporter.cli.init.routes import checksum_routes
 from nomad_exporter.cli.init.rules import CHANGED_MARK
 from nomad_exporter.cli.init.saved_file import KEYS, SAVED_FILE, VERSION, Saved, format_saved
-from nomad_exporter.cli.init.settings import check_paths, load_without_token
+from nomad_exporter.cli.init.scrape_jobs import may_have_tls
+from nomad_exporter.cli.init.side_effects import describe_waits
 from nomad_exporter.cli.init.survey import Cluster, survey_clusters
-from nomad_exporter.cli.init.waits import describe_waits
 from nomad_exporter.config import parsers
+from nomad_exporter.config.credentials import check_credentials
 from nomad_exporter.config.errors import ConfigError, DocumentError
-from nomad_exporter.config.file import File
-from nomad_exporter.config.load import read_file
+from nomad_exporter.config.file import AgentEntries, File
+from nomad_exporter.config.load import load_config, read_file
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import SETTINGS
+from nomad_exporter.nomad.agent import Agent, Credentials
+from nomad_exporter.nomad.client.token_form import looks_like_token
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -166,10 +170,10 @@ def _naming_saved_file(directory: Path, choice: Choice) -> Iterator[None]:
 def _load_exporter(request: InitRequest, choice: Choice) -> PlannedExporter:
     raw = saved.with_remembered(request.raw, choice.remembered)
     file = read_file(raw) if "file" in choice.remembered else choice.given_file
-    config = load_without_token(raw, file)
+    config = _load_without_token(raw, file)
     try:
         if choice.asks_nomad:
-            check_paths(config, file)
+            _check_paths(config, file)
         endpoint = find_endpoint(config.server, choice.values.get("exporter_address"))
     except ConfigError as error:
         raise locate(error, raw, file) from None
@@ -191,3 +195,44 @@ def _review_alertmanager(request: InitRequest, choice: Choice, shipped: str) -> 
     if not request.is_update:
         return Review(routes=routes)
     return review_alertmanager(running or in_directory, shipped, routes, is_running=bool(running))
+
+
+def _load_without_token(raw: RawSettings, file: File) -> Config:
+    """Return the configuration as if NOMAD_TOKEN were not set. Raises ConfigError or DocumentError."""
+    # The variable probably holds the management token that will apply the policy. The exporter will not get it.
+    environment = {name: value for name, value in raw.environment.items() if name != "NOMAD_TOKEN"}
+    return load_config(replace(raw, environment=environment), socket.gethostname(), lambda agent: agent.name, file)
+
+
+def _check_paths(config: Config, file: File) -> None:
+    """Raise ConfigError or DocumentError for a TLS file that cannot be used, or for a token in place of its path.
+
+    People put secrets where paths belong, and ``init`` must neither write nor print them.
+    A token file need not exist, because the policy comes before the token.
+    """
+    _check_paths_of(config.agents, file.agents)
+    _check_paths_of([seed.agent for seed in config.seeds], file.seeds)
+    _reject_token_as_path("consul_token_file", config.settings.consul_token_file)
+    consul = config.checks.consul
+    if consul:
+        check_credentials([replace(consul, credentials=Credentials())])
+
+
+def _check_paths_of(agents: Sequence[Agent], entries: Sequence[AgentEntries] | None) -> None:
+    check_credentials([_as_scraped(agent) for agent in agents], entries)
+    for credentials in {agent.credentials for agent in agents}:
+        _reject_token_as_path("token_file", credentials.token_file)
+        _reject_token_as_path("jobs_token_file", credentials.jobs_token_file)
+
+
+def _reject_token_as_path(field: str, path: Path | None) -> None:
+    if path and looks_like_token(path.name) and not os.path.lexists(path):
+        raise ConfigError(field, "must be the path of a file (got what looks like the token itself)")
+
+
+def _as_scraped(agent: Agent) -> Agent:
+    """Return the agent with only the files that Prometheus needs to scrape it."""
+    address = agent.address
+    if may_have_tls(agent):
+        address = replace(address, scheme="https")
+    return replace(agent, address=address, credentials=Credentials())

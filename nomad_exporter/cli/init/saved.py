@@ -9,10 +9,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from nomad_exporter.cli.init.saved_file import KEYS, OWN_KEYS, SAVED_FILE, Values, to_absolute, to_plain
-from nomad_exporter.config.consul_variables import with_consul_variables
 from nomad_exporter.config.file import File
 from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.config.settings import AGENT, DISCOVER, PREFIX, SETTINGS
+from nomad_exporter.config.variables import with_consul_variables
 from nomad_exporter.nomad.client.token_form import looks_like_token
 
 _STREAMS = ("/dev/null", "/dev/stdin", "/dev/fd/", "/proc/")

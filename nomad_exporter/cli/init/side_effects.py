@@ -1,4 +1,4 @@
-"""Warnings about changes in ``--alerts-file`` that are valid, but can lose an alert or send it to the wrong receiver.
+"""What ``init`` says about changes in ``--alerts-file`` that are valid, but can delay, lose or misroute an alert.
 
 ``_side_effects.tpl`` of the Helm chart has the same warnings.
 """
@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from itertools import product
 from typing import Any
 
+from nomad_exporter.base import durations
 from nomad_exporter.cli.init.rules import AlertChange, Rule, RuleChanges
 from nomad_exporter.config.quoting import mask_unless_word, suggest
 
@@ -223,3 +224,23 @@ def _can_match(alert: _Alert, matchers: Iterable[str]) -> bool:
             if is_found == is_negated:
                 return False
     return True
+
+
+def describe_waits(changes: RuleChanges) -> Iterator[str]:
+    """Yield a sentence for each ``for`` that adds to the wait of the exporter."""
+    waits = {rule: change.wait for rule, change in changes.alerts.items() if change.is_enabled and change.wait}
+    if not waits:
+        return
+    # The table imports all finders of problems, which init needs nowhere else.
+    from nomad_exporter.problems.alerts.table import ALERTS, OTHER_PROBLEM
+
+    for (name, severity), wait in waits.items():
+        rows = [row for row in (*ALERTS, OTHER_PROBLEM) if row.name == name and severity in row.severities]
+        if not rows:
+            continue
+        own_wait = rows[0].wait
+        if own_wait:
+            total = durations.text(own_wait + to_seconds(wait))
+            yield f"{name} ({severity}) fires after {total}: the exporter's {durations.text(own_wait)} and your {wait}."
+        else:
+            yield f"{name} ({severity}) fires {wait} after the exporter has confirmed its problem."

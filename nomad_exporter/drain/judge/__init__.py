@@ -3,5 +3,5 @@
 ``groups`` says which versions a task group may get, and ``replacement`` whether Nomad replaces its allocations at all.
 ``requirements`` and ``constraints`` say which clients suit it, ``needs`` what it takes, ``rooms`` what is free, and
 ``claims`` what else may take that room. ``arithmetic`` decides whether enough is left. ``moving_groups`` and
-``forecast`` join these steps, and ``returns`` applies them to the jobs that wait to be placed again.
+``forecast`` join these steps, and also apply them to the jobs that wait to be placed again.
 """

@@ -1,9 +1,10 @@
-"""What a drain would do to each job on the client."""
+"""What a drain would do to each job on the client, and to the jobs that Nomad is about to place again."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -11,16 +12,25 @@ from nomad_exporter.base.text import format_count, format_list
 from nomad_exporter.drain.judge.arithmetic import Demand, count_places, find_shortages
 from nomad_exporter.drain.judge.claims import fits_beside
 from nomad_exporter.drain.judge.groups import GroupState
-from nomad_exporter.drain.judge.moving_groups import Move, MovingGroup, find_move
+from nomad_exporter.drain.judge.moving_groups import Move, MovingGroup, examine_group, find_move
 from nomad_exporter.drain.judge.replacement import find_dropped, find_hazard
-from nomad_exporter.drain.judge.returns import EndangeredReturn, find_endangered_returns
-from nomad_exporter.drain.judge.rooms import Resource
+from nomad_exporter.drain.judge.rooms import Resource, find_rooms
 from nomad_exporter.drain.read.allocations import BATCH_TYPES
 from nomad_exporter.drain.read.layout import Layout
 from nomad_exporter.jobs.judge.texts import join_fragments
 from nomad_exporter.jobs.read.endpoints.fields import shown
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.output.reports.report import OK_REASON
+
+
+class EndangeredReturn(NamedTuple):
+    """A waiting task group whose place a drain may take away."""
+
+    state: GroupState
+    is_certain: bool
+    """Whether it is a service for which only the drained client has a place."""
+    is_crowded_out: bool
+    """Whether the room that it has now cannot take both it and the allocations that move."""
 
 
 class DrainOutcome(StrEnum):
@@ -82,7 +92,7 @@ def forecast_drain(layout: Layout) -> list[Forecast]:
     for moving in move.moving_groups:
         own_unrest = unrest or _find_jam(moving.state, layout)
         of_groups.append(_judge(moving, move, own_unrest, shortages.get(moving.demand, ""), layout.unproven))
-    of_groups += [_judge_return(each, layout) for each in find_endangered_returns(layout, move)]
+    of_groups += [_judge_return(each, layout) for each in _find_endangered_returns(layout, move)]
     forecasts = _worst_of_each_job([*of_groups, *_other_than_services(layout)])
     return sorted(forecasts, key=lambda forecast: (forecast.rank, forecast.job))
 
@@ -259,3 +269,41 @@ def _other_than_services(layout: Layout) -> Iterator[Forecast]:
             yield Forecast(job, DrainOutcome.STOPS_WITH_CLIENT, _SYSTEM)
         elif job_type != "service":
             yield Forecast(job, DrainOutcome.NOT_JUDGED, "cannot be judged: its type of job is not known")
+
+
+def _find_endangered_returns(layout: Layout, move: Move) -> Iterator[EndangeredReturn]:
+    """Yield the waiting task groups that have a place now, and may have none after the drain."""
+    returning = layout.activity.returning
+    needs = {state: need for state, need in move.needs.items() if state.job in returning and state.missing}
+    if not needs:
+        return
+    undrained = replace(layout, others=[*layout.others, layout.itself]) if layout.itself else layout
+    rooms = find_rooms(undrained, {resource for need in needs.values() for resource in need}, ending=())
+    moving = {each.state for each in move.moving_groups}
+    drained = {layout.drained.id}
+    affected = drained.union(*(claim.demand.possible for claim in move.claims if claim.is_move))
+    for state, need in needs.items():
+        now = examine_group(state, need, undrained, rooms).demand
+        # Nomad has placed the job on the client where it crashed, which settles the doubts about that client.
+        proven = now.possible & drained if state.job in layout.crashed_on_drained else frozenset()
+        rivals = [claim for claim in move.claims if claim.state is not state or (claim.is_move and state in moving)]
+        # The doubtful clients are taken as all unsuitable, and then as all suitable. If doubt alone were enough, one
+        # crashing job with a CSI volume would stand in the way of every drain in the region.
+        for clients in dict.fromkeys([now.sure | proven, now.possible]):
+            number = count_places(Demand(state.missing, need, clients, clients), rooms)
+            left = clients.difference(drained, layout.unproven)
+            afterwards = Demand(number, need, left, left)
+            if clients & affected and not fits_beside(afterwards, number, rivals, move.widest_rooms):
+                will_return = state.newest.type == "service" and state.deployment is None
+                is_certain = will_return and now.sure == now.possible == drained
+                elsewhere = Demand(1, need, now.sure - drained, now.possible - drained)
+                is_crowded_out = bool(now.sure) and state.deployment is None and _has_shortage(elsewhere, move)
+                # If a task group moves, its own forecast already says that its place is in doubt.
+                if is_crowded_out or state not in moving:
+                    yield EndangeredReturn(state, is_certain=is_certain, is_crowded_out=is_crowded_out)
+                break
+
+
+def _has_shortage(returning: Demand[Resource], move: Move) -> bool:
+    demands = [returning, *(moving.demand for moving in move.moving_groups)]
+    return any(returning in users for _, users in find_shortages(demands, move.widest_rooms))

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.drain.judge.arithmetic import Demand, Rooms, Span, can_overfill
 from nomad_exporter.drain.judge.claims import Claim, find_claims, find_replaced, find_widest_rooms
-from nomad_exporter.drain.judge.distinct_property import has_free_value
 from nomad_exporter.drain.judge.groups import GroupState, Variant, find_groups
 from nomad_exporter.drain.judge.needs import Need, need_beside_blocked_canary, need_of
 from nomad_exporter.drain.judge.replacement import find_dropped
@@ -16,7 +15,9 @@ from nomad_exporter.drain.judge.requirements import Requirement, not_understood,
 from nomad_exporter.drain.judge.rooms import Resource, find_rooms
 from nomad_exporter.drain.read.layout import Layout
 from nomad_exporter.drain.read.specifications import GroupDemand
+from nomad_exporter.jobs.read.constraints import resolve
 from nomad_exporter.jobs.read.endpoints.node import Client
+from nomad_exporter.jobs.read.endpoints.task_groups import Constraint
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -135,7 +136,7 @@ def examine_group(state: GroupState, need: Need, layout: Layout, rooms: Rooms[Re
 def _requirements(state: GroupState, variant: Variant, layout: Layout) -> Iterator[Requirement]:
     for requirement in requirements_of(*variant):
         if requirement.distinct_property:
-            yield requirement._replace(is_met=has_free_value(state, layout, requirement.distinct_property))
+            yield requirement._replace(is_met=_has_free_value(state, layout, requirement.distinct_property))
         else:
             yield requirement
     if state.job.namespace in layout.namespaces_with_quota:
@@ -162,3 +163,31 @@ def _examine(
         if room[resource].at_least < amount.at_most:
             doubts.append(resource.subject)
     return "", doubts
+
+
+def _has_free_value(state: GroupState, layout: Layout, constraint: Constraint) -> Callable[[Client], bool | None]:
+    """Return a test of whether a client's value of the property allows another allocation of the task group."""
+    text = constraint.right or "1"
+    if not (text.isascii() and text.isdigit() and len(text) < 10):
+        return lambda _client: None
+    limit = int(text)
+    values = {client.id: resolve(constraint.left, client) for client in layout.others}
+    replaced = {each.id for each in find_replaced(state, layout)}
+    settled = Counter(
+        values[each.node_id] for each in state.elsewhere if each.node_id in values and each.id not in replaced
+    )
+    # Any other allocation may have, or may get, any value. Nomad also counts those that are disconnected.
+    existing = sum(
+        each.is_wanted and each.task_group == state.name and each.job == state.job for each in layout.allocations
+    )
+    unsettled = existing + state.missing - settled.total()
+
+    def is_met(client: Client) -> bool | None:
+        value = values[client.id]
+        if value is None or settled[value] >= limit:
+            return False
+        if state.has_one_try and unsettled > 1:
+            return None  # If one plan moves several allocations, Nomad can miscount them at the first attempt.
+        return True if settled[value] + unsettled <= limit else None
+
+    return is_met

@@ -28,9 +28,8 @@ from nomad_exporter.jobs.read.endpoints.fields import Name, Nanoseconds, escape,
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.nomad.bounded import BoundedDecoder
-from nomad_exporter.nomad.dates import decode_date
 from nomad_exporter.nomad.failures import Failure
-from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.reply import Reply, decode_date
 
 CRASH_SECONDS = 600.0
 """For so long after a crash, an allocation is expected to crash again."""

@@ -6,6 +6,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
+from msgspec import Struct
+from msgspec.json import Decoder
+
 from nomad_exporter.drain.read.activity import Activity, read_activity
 from nomad_exporter.drain.read.allocations import (
     ACCESS_TO_ALL_NAMESPACES,
@@ -17,14 +20,15 @@ from nomad_exporter.drain.read.allocations import (
     crashed_jobs_request,
 )
 from nomad_exporter.drain.read.deployments import DEPLOYMENTS
-from nomad_exporter.drain.read.namespaces import NAMESPACES_WITH_QUOTA
 from nomad_exporter.drain.read.specifications import JobDemand, versions_request
 from nomad_exporter.drain.read.tasks import IdleTasks, idle_tasks_request
+from nomad_exporter.jobs.read.endpoints.fields import Name, shown
 from nomad_exporter.jobs.read.endpoints.node import Client, client_request
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.jobs.read.session import BODY_LIMIT, MAX_SINGLE_REQUESTS, JobRequest, JobSession
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Node
+from nomad_exporter.nomad.bounded import BoundedDecoder
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.versions import major_and_minor
 
@@ -54,6 +58,20 @@ _NARROW_TOKEN = Failure(
     remedy='Set --nomad.jobs-token-file to a file with a token that has read-job in the namespace "*". Only servers '
     "receive that token, so if you have given the address of a client, give that of a server.",
 )
+
+
+class _Namespace(Struct, gc=False, rename="pascal"):
+    name: Name
+    quota: str = ""
+
+
+_BODY = BoundedDecoder(Decoder(list[_Namespace]))
+
+NAMESPACES_WITH_QUOTA = JobRequest(
+    "/v1/namespaces?prefix=",
+    lambda reply: frozenset(shown(each.name) for each in _BODY.decode(reply.body) if each.quota),
+)
+"""The names of these namespaces. Nomad lists every namespace in which the token has any capability."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -20,7 +20,7 @@ from nomad_exporter.jobs.checks.allocations import (
 )
 from nomad_exporter.jobs.checks.consul import CONSUL_SECONDS, ConsulMemory, ask_consul
 from nomad_exporter.jobs.checks.details import KnownDetails, read_details
-from nomad_exporter.jobs.checks.nomad import ask_clients
+from nomad_exporter.jobs.checks.nomad import CheckToken, ask_clients, choose_token
 from nomad_exporter.jobs.checks.options import CheckOptions
 from nomad_exporter.jobs.checks.results import (
     NO_RESULTS,
@@ -31,7 +31,6 @@ from nomad_exporter.jobs.checks.results import (
     needs_details,
     next_result,
 )
-from nomad_exporter.jobs.checks.token import CheckToken, choose_token
 from nomad_exporter.jobs.read.check_results import Omission, Provider
 from nomad_exporter.jobs.read.session import JobSession, is_token_at_fault
 from nomad_exporter.jobs.read.source import is_too_old

@@ -1,21 +1,28 @@
-"""Judges the jobs of a region after each read. A job that has not changed keeps its verdict until that expires."""
+"""Judges the jobs of a region after each read. A job that has not changed keeps its verdict until that expires.
+
+Counts and checks are read at different moments, so an allocation can count as running and have no result. That must not
+end an outage, because the allocation may have just started, or just stopped. For the same reason, a task group that was
+stopped or did not exist is not ok before its first result.
+"""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from dataclasses import fields, replace
 from typing import NamedTuple
 
 from nomad_exporter.jobs.conditions import RUNS_NOWHERE, Condition
-from nomad_exporter.jobs.judge.awaited_checks import await_checks, await_first_checks
 from nomad_exporter.jobs.judge.one_job import in_doubt, judge_job
 from nomad_exporter.jobs.judge.patience import has_stayed_down
 from nomad_exporter.jobs.judge.patterns import is_selected, named_jobs
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs, severity_rank, tally_jobs, tally_namespaces
-from nomad_exporter.jobs.read.check_results import NO_CHECKS, JobChecks, Provider
-from nomad_exporter.jobs.read.model import JobKey, Jobs
+from nomad_exporter.jobs.read.check_results import NO_CHECKS, GroupChecks, JobChecks, Provider
+from nomad_exporter.jobs.read.model import Job, JobKey, Jobs
 from nomad_exporter.jobs.states import JobState
+
+AWAIT_SECONDS = 45.0
+"""For how long results are awaited. If they do not come, the allocations have no monitored checks."""
 
 
 class _Patterns(NamedTuple):
@@ -53,7 +60,7 @@ def judge_jobs(
         old = previous.by_key.get(key)
         if old is None:
             new = _judge_new(patterns, jobs, key, now, is_first_read=False)
-            by_key[key] = await_first_checks(new, jobs.checks.monitored, now)
+            by_key[key] = _await_first_checks(new, jobs.checks.monitored, now)
         elif can_reuse and old.job is job and old.checks == _checks_of(jobs, key) and now < old.verdict.valid_until:
             by_key[key] = old
         else:
@@ -144,7 +151,7 @@ def _judge_next(old: JudgedJob, new: JudgedJob, monitored: frozenset[Provider], 
         return _follow_hidden(old, new, now)
     if old.last_seen and not old.job.has_details:
         old = old.last_seen  # read-job is back, so the fault goes on with its former age.
-    new = await_checks(old, new, monitored, now)
+    new = _await_checks(old, new, monitored, now)
     looks_better = severity_rank(new) > severity_rank(old.last_seen or old)
     if may_hide_fault and new.job.is_access_check_postponed and looks_better:
         return _follow_hidden(old, new, now)
@@ -173,3 +180,65 @@ def _summarize(
         judged_at=now,
         valid_until=min((judged.verdict.valid_until for judged in by_key.values()), default=math.inf),
     )
+
+
+def _await_first_checks(new: JudgedJob, monitored: frozenset[Provider], now: float) -> JudgedJob:
+    """Return a job that did not exist in the previous read, with a verdict that awaits the results of its checks."""
+    checked_groups = _groups_with_checks(new.job, monitored)
+    if not checked_groups:
+        return new
+    return _await_until(replace(new, checked_groups=checked_groups), now + AWAIT_SECONDS, now)
+
+
+def _await_checks(old: JudgedJob, new: JudgedJob, monitored: frozenset[Provider], now: float) -> JudgedJob:
+    """Return ``new``. If a task group ran nowhere in ``old`` and still lacks results, return the job as starting."""
+    begun = (_running_groups(new.job) - _running_groups(old.job)) & _groups_with_checks(new.job, monitored)
+    with_results = {group.name for group in old.checks.groups if group.is_defined}
+    checked_groups = old.checked_groups | _groups_with_checks(old.job, monitored) | with_results | begun
+    if not checked_groups:
+        return new
+    new = replace(new, checked_groups=checked_groups)
+    may_have_been_out = _may_run_nowhere(old) or any(map(_is_in_doubt, old.checks.groups))
+    if not may_have_been_out and not begun:
+        return new
+    return _await_until(new, min(now + AWAIT_SECONDS, old.awaits_checks_until), now)
+
+
+def _await_until(new: JudgedJob, until: float, now: float) -> JudgedJob:
+    """Return the job as starting if one of its ``checked_groups`` has no result, unless the time ``until`` has come."""
+    if _may_run_nowhere(new):
+        return new
+    if now >= until:
+        return replace(new, checked_groups=frozenset())
+    verdict = judge_job(new.job, now, _with_awaited(new.checks, new.job, new.checked_groups))
+    if verdict.condition not in RUNS_NOWHERE:
+        return new
+    verdict = replace(verdict, valid_until=min(verdict.valid_until, until))
+    return replace(new, verdict=verdict, awaits_checks_until=until)
+
+
+def _may_run_nowhere(judged: JudgedJob) -> bool:
+    return judged.verdict.condition in RUNS_NOWHERE or judged.verdict.state is JobState.ON_SILENT_CLIENT
+
+
+def _running_groups(job: Job) -> set[str]:
+    return {group.name for group in job.groups if group.running}
+
+
+def _groups_with_checks(job: Job, monitored: frozenset[Provider]) -> frozenset[str]:
+    return frozenset(group.name for group in job.groups if group.check_providers & monitored)
+
+
+def _is_in_doubt(group: GroupChecks) -> bool:
+    return group.unknown > 0 and not group.passing
+
+
+def _with_awaited(checks: JobChecks, job: Job, checked_groups: Container[str]) -> JobChecks:
+    """Return checks in which the running allocations of the ``checked_groups`` that have no result are starting."""
+    by_name = {group.name: group for group in checks.groups}
+    for group in job.groups:
+        known = by_name.get(group.name, GroupChecks(name=group.name, allocations=0))
+        awaited = (group.running or 0) - known.allocations
+        if awaited > 0 and group.name in checked_groups:
+            by_name[group.name] = known.with_starting(awaited)
+    return JobChecks(tuple(by_name.values()), checks.failure)

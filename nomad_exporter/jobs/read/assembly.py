@@ -16,7 +16,7 @@ from nomad_exporter.jobs.read.client_symptoms import ClientSymptom, newest_clien
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.endpoints.placements import Placements
 from nomad_exporter.jobs.read.endpoints.starts import Starts
-from nomad_exporter.jobs.read.evidence import client_symptoms_of, with_outcome
+from nomad_exporter.jobs.read.evidence import client_symptoms_of, with_images_of_earlier_runs, with_outcome
 from nomad_exporter.jobs.read.groups import (
     batch_groups,
     counted_groups,
@@ -25,7 +25,6 @@ from nomad_exporter.jobs.read.groups import (
     uncounted_groups,
     with_present_groups,
 )
-from nomad_exporter.jobs.read.known_images import with_images_of_earlier_runs
 from nomad_exporter.jobs.read.model import Job, JobKey, JobKind, Runs
 from nomad_exporter.jobs.read.run_lists import KINDS_WITH_RUNS
 from nomad_exporter.jobs.read.runs import Earlier, ending_by_facts, sum_up_runs

@@ -2,12 +2,22 @@
 
 A paused evaluation broker, servers with ``num_schedulers = 0`` and paused workers all look the same. Nomad accepts
 jobs and notices failures, but the evaluations stay pending.
+
+An evaluation fails in one of three ways:
+
+- It has ended with an error three times, which is the delivery limit. Nomad retries after one to six minutes.
+- The leader has rejected several of its plans in a row. Nomad retries every minute, but not for system and sysbatch
+  jobs.
+- The scheduler does not know its trigger. Nomad does not retry.
+
+A failure is *open* until another evaluation of the same job or run is complete.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
@@ -23,12 +33,6 @@ from nomad_exporter.jobs.read.endpoints.queue import (
     read_pending,
 )
 from nomad_exporter.jobs.read.endpoints.scheduler import IS_PAUSED
-from nomad_exporter.jobs.read.failed_evaluations import (
-    FailuresByJob,
-    keeps_failing,
-    open_failures,
-    recent_failures,
-)
 from nomad_exporter.jobs.read.model import STALL_SECONDS, Backlog, JobKey
 from nomad_exporter.jobs.read.session import JobRequest, JobSession, is_denied
 from nomad_exporter.nomad.failures import Failure
@@ -41,6 +45,18 @@ OVERDUE_SECONDS = 20.0
 _RUN_SUFFIX = re.compile(r"/(periodic|dispatch)-")
 
 _NOTHING_PENDING = Pending()
+
+RECENT_SECONDS = 600.0
+"""How long a failure counts if no retry of it is pending."""
+
+BLOCKED_RETRY_SECONDS = 150.0
+"""How long a failure with a blocked retry counts. A retry that neither fails nor completes by then waits for room."""
+
+REPEAT_SECONDS = 55.0
+"""How far apart two failures must be, so that one busy moment cannot explain both."""
+
+FailuresByJob = Mapping[JobKey, Sequence[FailedEvaluation]]
+"""Failures by the key of their job or run."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -131,7 +147,7 @@ def _with_failed_work(
     if isinstance(completions, Failure):
         return completions
     queue = replace(queue, failed=failed, completions=completions)
-    still_open = open_failures(of_known_jobs, queue.pending, completions)
+    still_open = _open_failures(of_known_jobs, queue.pending, completions)
     if not still_open:
         return queue
     failing = _failing_backlog(still_open, queue, jobs)
@@ -189,3 +205,42 @@ def _with_pause(session: JobSession, queue: EvaluationQueue) -> EvaluationQueue:
     if isinstance(is_paused, Failure):
         return queue  # The backlog is known without its reason, so the read has no gap.
     return replace(queue, backlog=replace(queue.backlog, is_paused=is_paused))
+
+
+def recent_failures(failed: Iterable[FailedEvaluation], pending: Pending, now: float) -> FailuresByJob:
+    """Return all failures of the jobs and runs that have failed recently, or that still wait for a retry."""
+    by_id = {**pending.retried, **{failure.id: failure for failure in failed}}
+    by_job = defaultdict(list)
+    for failure in by_id.values():
+        by_job[failure.key].append(failure)
+    recent = {each.key for each in by_id.values() if each.id in pending.retried or _is_recent(each, now)}
+    return {key: by_job[key] for key in recent}
+
+
+def _is_recent(failure: FailedEvaluation, now: float) -> bool:
+    has_blocked_retry = failure.is_plan_rejected and failure.has_retry
+    return now - failure.failed < (BLOCKED_RETRY_SECONDS if has_blocked_retry else RECENT_SECONDS)
+
+
+def _open_failures(recent: FailuresByJob, pending: Pending, completions: Completions) -> FailuresByJob:
+    """Return the failures that are open. Leave out a single failure that Nomad does not retry."""
+    by_job = {}
+    for key, failures in recent.items():
+        still_open = [failure for failure in failures if _is_open(failure, pending, completions)]
+        if any(failure.has_retry for failure in still_open) or keeps_failing(still_open):
+            by_job[key] = still_open
+    return by_job
+
+
+def _is_open(failure: FailedEvaluation, pending: Pending, completions: Completions) -> bool:
+    if completions.newest.get(failure.key, 0) > failure.failed_index:
+        return False
+    # In a busy region, the retry of an older failure may be complete without being listed.
+    return failure.id in pending.retried or failure.created_index >= completions.known_from
+
+
+def keeps_failing(failures: Sequence[FailedEvaluation]) -> bool:
+    """Return whether the open failures of one job or run show that a later attempt has failed, too."""
+    times = [failure.failed for failure in failures]
+    span = max(times, default=0.0) - min(times, default=0.0)
+    return span >= REPEAT_SECONDS or any(failure.is_delayed_retry for failure in failures)

@@ -13,8 +13,7 @@ from nomad_exporter.jobs.read.client_symptoms import ClientSymptom, Wait
 from nomad_exporter.jobs.read.endpoints.allocations import Allocation, Allocations, Task
 from nomad_exporter.jobs.read.endpoints.specification import Specification
 from nomad_exporter.jobs.read.endpoints.task_groups import Lifecycle
-from nomad_exporter.jobs.read.known_images import with_image_of_stable_version, with_known_image
-from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Group
+from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Group, Job
 from nomad_exporter.jobs.read.troubles import PLANNING_GRACE, Phase, Trouble
 
 LOOP_FAILURES = 2
@@ -27,6 +26,11 @@ _SILENT_WAITS = (Wait.START, Wait.STOP)
 _ERRORS_OF_SECRETS = (TaskError.SECRET_MISSING, TaskError.VAULT_DENIED)
 
 _STATUS_CAUSES: Mapping[str, Cause] = {"lost": Cause.NODE_LOST, "unknown": Cause.NODE_DISCONNECTED}
+
+_IF_KNOWN: Mapping[TaskError | None, TaskError] = {
+    None: TaskError.KNOWN_IMAGE_FAILED,
+    TaskError.IMAGE_MISSING: TaskError.IMAGE_REMOVED,
+}
 
 
 def needs_specification(allocations: Allocations) -> bool:
@@ -87,7 +91,7 @@ def with_evidence(group: Group, allocations: Sequence[Allocation], specification
         canaries += allocation.is_canary and not is_stalled
         recovered += allocation.is_unhealthy and not allocation.is_canary and not is_stalled
     if specification:
-        troubles = [with_image_of_stable_version(trouble, specification.stable_version) for trouble in troubles]
+        troubles = [_with_image_of_stable_version(trouble, specification.stable_version) for trouble in troubles]
     if specification and group.name in specification.judged_by_tasks:
         group = replace(group, recovered=recovered)
     if group.placement_reason is PlacementReason.NO_NODES:
@@ -329,4 +333,39 @@ def _with_failures(
         loop_until=loop_until,
         postponed_until=task.postponed_until if trouble.phase is Phase.STARTING and is_vital(task) else 0.0,
     )
-    return with_known_image(failure) if task.has_known_image else failure
+    return _with_known_image(failure) if task.has_known_image else failure
+
+
+def _with_known_image(trouble: Trouble) -> Trouble:
+    """Return a trouble with the error that it has if its image is known. Only a failed pull changes.
+
+    A *known* image is one that the job has run before its pull failed. Some registries answer a wrong name just as they
+    answer an expired login. A known image cannot have a wrong name.
+    """
+    if trouble.registry is None or trouble.error not in _IF_KNOWN:
+        return trouble
+    return replace(trouble, error=_IF_KNOWN[trouble.error])
+
+
+def _with_image_of_stable_version(trouble: Trouble, stable_version: int | None) -> Trouble:
+    """Return a trouble whose image counts as known, if its version has been deployed with success.
+
+    Unlike old allocations, that sign outlasts garbage collection. But if the task runs by now, the deployment may have
+    succeeded only after the failure.
+    """
+    is_known = trouble.version == stable_version and trouble.phase is not Phase.RUNNING
+    return _with_known_image(trouble) if is_known else trouble
+
+
+def with_images_of_earlier_runs(job: Job) -> Job:
+    """Return a periodic job whose images count as known, if a run of its newest version has succeeded."""
+    runs = job.runs
+    if runs is None or runs.last_success is None or runs.last_success < job.submitted:
+        return job
+    if runs.oldest_active is not None and runs.oldest_active < runs.last_success:
+        return job  # That run may have failed before the image was pushed.
+    if runs.failure.trouble:
+        failure = replace(runs.failure, trouble=_with_known_image(runs.failure.trouble))
+        runs = replace(runs, failure=failure)
+    groups = tuple(replace(group, troubles=tuple(map(_with_known_image, group.troubles))) for group in job.groups)
+    return replace(job, groups=groups, runs=runs)

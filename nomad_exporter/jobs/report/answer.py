@@ -11,21 +11,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from nomad_exporter.base.text import list_known
+from nomad_exporter.base.text import format_list, list_known
+from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.conditions import Condition
+from nomad_exporter.jobs.judge.check_gaps import OMISSIONS
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
-from nomad_exporter.jobs.report.entries import MAX_ENTRIES, SelectionReason, gap_report, job_report
-from nomad_exporter.jobs.report.messages import (
-    describe_counts,
-    describe_limits,
-    describe_namespaces,
-    describe_regions,
-)
+from nomad_exporter.jobs.judge.verdict import JobVerdict
+from nomad_exporter.jobs.read.model import DeploymentStatus
+from nomad_exporter.jobs.report.entries import MAX_ENTRIES, SelectionReason, gap_report, job_name, job_report
 from nomad_exporter.jobs.report.selection import JobSelection, PlacedJob, find_job
-from nomad_exporter.jobs.report.survey import Survey, survey_jobs
+from nomad_exporter.jobs.report.survey import Aspect, Survey, survey_jobs
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.output.reports.report import OK_REASON, CheckState, Report, downgrade, worst_first
 
@@ -34,6 +32,23 @@ _NOT_FOUND_ADVICE = (
     "Check the spelling, and whether the job was purged (nomad job status -namespace '*'). Nomad hides the namespaces "
     "in which the token lacks the capability list-jobs."
 )
+
+_ASPECTS: Mapping[Aspect, str] = {
+    Aspect.ALLOCATIONS: "crash loops and interrupted runs",
+    Aspect.DEPLOYMENTS: "deployments",
+    Aspect.SCHEDULES: "whether periodic jobs launch on time",
+    Aspect.SERVICE_CHECKS: "service checks",
+    Aspect.SYSTEM_JOB_NODES: "whether system jobs are missing on a node",
+}
+
+_DEPLOYMENTS: Mapping[DeploymentStatus, str] = {
+    DeploymentStatus.RUNNING: "in progress",
+    DeploymentStatus.AWAITING_PROMOTION: "waits for promotion",
+    DeploymentStatus.PAUSED: "paused",
+    DeploymentStatus.WAITING_FOR_REGION: "waits for another region",
+    DeploymentStatus.FAILED: "failed",
+    DeploymentStatus.ROLLED_BACK: "rolled back",
+}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -127,7 +142,7 @@ def _count_omitted(survey: Survey, failing: Sequence[Report], gaps: Sequence[Rep
 
 def _answer_about_job(jobs: Sequence[Report], survey: Survey, selection: JobSelection) -> Report:
     """Return the answer about a named job, as if it were yes. ``jobs`` has a report for each region of the job."""
-    limits = describe_limits(survey, selection)
+    limits = _describe_limits(survey, selection)
     if len(jobs) == 1:
         return jobs[0]._replace(message=" ".join([jobs[0].message, *limits]))
     sentences = [job.full_message for job in jobs[:MAX_ENTRIES]]
@@ -136,10 +151,10 @@ def _answer_about_job(jobs: Sequence[Report], survey: Survey, selection: JobSele
 
 def _answer_about_many(survey: Survey, selection: JobSelection) -> Report:
     """Return the answer about all jobs or about a namespace, as if it were yes."""
-    sentences = [*describe_counts(survey, selection), *describe_limits(survey, selection)]
+    sentences = [*_describe_counts(survey, selection), *_describe_limits(survey, selection)]
     # A token for some namespaces gets a shorter list without any error, so only the user can notice that.
     if survey.read and not selection.namespace:
-        sentences.append(describe_namespaces(survey))
+        sentences.append(_describe_namespaces(survey))
     return Report(str(selection), CheckState.OK, OK_REASON, " ".join(sentences))
 
 
@@ -176,13 +191,13 @@ def _without_region(regions: Sequence[RegionJobs], selection: JobSelection) -> R
 
 
 def _not_found(regions: Sequence[RegionJobs], survey: Survey, selection: JobSelection) -> Report:
-    place = describe_regions(survey)
+    place = _describe_regions(survey)
     if selection.namespace:
         place = f"namespace {selection.namespace} of {place}"
     if not selection.job:
-        message = f"No job is seen in {place}. {describe_namespaces(survey)}"
+        message = f"No job is seen in {place}. {_describe_namespaces(survey)}"
         return _no_answer(selection, SelectionReason.UNKNOWN_NAMESPACE, message, _NOT_FOUND_ADVICE)
-    message = f"No job has the ID {selection.job} in {place}. {describe_namespaces(survey)}"
+    message = f"No job has the ID {selection.job} in {place}. {_describe_namespaces(survey)}"
     advice = _suggest_job(regions, selection.job) or _NOT_FOUND_ADVICE
     return _no_answer(selection, SelectionReason.UNKNOWN_JOB, message, advice)
 
@@ -199,3 +214,80 @@ def _suggest_job(regions: Sequence[RegionJobs], job_id: str) -> str:
 
 def _no_answer(selection: JobSelection, reason: SelectionReason | GapReason, message: str, advice: str) -> Report:
     return Report(str(selection), CheckState.UNKNOWN, reason, message, Remedy(advice))
+
+
+def _describe_counts(survey: Survey, selection: JobSelection) -> Iterator[str]:
+    """Yield the sentences about the selected jobs that have a verdict, if a question is about several jobs."""
+    if not survey.read:
+        return
+    place = _describe_regions(survey)
+    if selection.namespace:
+        place = f"namespace {selection.namespace} of {place}"
+    if not survey.total:
+        yield f"No job is seen in {place}."
+        return
+    active = survey.total - survey.idle
+    yield f"{survey.counts[Condition.OK] - survey.idle} of {active} jobs ok in {place}."
+    yield from _describe_not_ok(survey)
+    if survey.idle:
+        yield f"Not counted: {survey.idle} stopped, scaled to 0, drained or disabled."
+    yield from _describe_deployments(survey)
+
+
+def _describe_not_ok(survey: Survey) -> Iterator[str]:
+    unknown = survey.counts[Condition.UNKNOWN]
+    broken = survey.total - survey.counts[Condition.OK] - unknown
+    names = [
+        f"{job_name(placed, with_region=survey.has_several_regions)} ({_in_brief(placed.judged.verdict)})"
+        for placed in survey.not_ok[:broken]
+    ]
+    if names:
+        yield f"Not ok: {format_list(names, omitted=broken - len(names))}."
+    if unknown:
+        yield f"Unknown: {unknown}."
+
+
+def _in_brief(verdict: JobVerdict) -> str:
+    # A finding alone can sound harmless, such as "2 of 2 running" after a failed deployment.
+    if verdict.cause in (None, Cause.UNKNOWN):
+        return f"{verdict.state}: {verdict.finding}"
+    return f"{verdict.state}: {verdict.finding}; cause: {verdict.cause}"
+
+
+def _describe_deployments(survey: Survey) -> Iterator[str]:
+    names = []
+    for placed in survey.with_deployment:
+        deployment = placed.judged.job.deployment
+        if deployment:
+            name = job_name(placed, with_region=survey.has_several_regions)
+            names.append(f"{name} ({_DEPLOYMENTS[deployment.status]})")
+    if names:
+        yield f"Deployments: {format_list(names, omitted=survey.deployments - len(names))}."
+
+
+def _describe_limits(survey: Survey, selection: JobSelection) -> Iterator[str]:
+    """Yield the sentences about what the answer does not cover."""
+    if survey.gaps:
+        yield gap_report(*survey.gaps[0]).message
+    if len(survey.gaps) > 1:
+        others = [f"{region.place} ({gap.reason})" for region, gap in survey.gaps[1:]]
+        yield f"Also without an answer: {format_list(others)}."
+    if survey.without_read_job and selection.job:
+        # The verdict of a job that seems to run well already says what is not monitored.
+        yield "Facts that need the capability read-job were not read."
+    elif survey.without_read_job:
+        aspects = ", ".join(_ASPECTS[aspect] for aspect in survey.without_read_job)
+        yield f"Not checked, because that needs the capability read-job: {aspects}."
+    for omission in survey.omissions:
+        yield OMISSIONS[omission].message
+
+
+def _describe_regions(survey: Survey) -> str:
+    """Return the regions that were read, as in ``cluster default``. The name alone would look like a namespace."""
+    noun = "cluster" if len(survey.read) == 1 else "clusters"
+    return f"{noun} {format_list([region.place for region in survey.read])}"
+
+
+def _describe_namespaces(survey: Survey) -> str:
+    """Return the sentence about the namespaces that the token shows."""
+    return f"Namespaces seen: {list_known(survey.namespaces) or 'none'}."

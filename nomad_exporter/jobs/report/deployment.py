@@ -5,32 +5,31 @@ The first rule in ``_RULES`` that applies gives a final answer. If none applies,
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from dataclasses import replace
+from collections.abc import Callable, Container
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import NamedTuple
 
+from nomad_exporter.base.text import format_count, format_list
 from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.judge.patience import is_confirmed
 from nomad_exporter.jobs.judge.remedy import JobRemedy, advice_for
+from nomad_exporter.jobs.judge.shortage import wanted_groups
 from nomad_exporter.jobs.judge.texts import describe_queued, describe_trouble, format_time, join_fragments
 from nomad_exporter.jobs.judge.troubles import why_queued
-from nomad_exporter.jobs.judge.verdict import LASTING_KINDS
+from nomad_exporter.jobs.judge.verdict import LASTING_KINDS, JudgedJob
+from nomad_exporter.jobs.read.endpoints.allocations import Allocation
+from nomad_exporter.jobs.read.endpoints.versions import Version
 from nomad_exporter.jobs.read.evidence import why_version_failed
 from nomad_exporter.jobs.read.model import DeploymentStatus, JobKind
+from nomad_exporter.jobs.read.rollout import Rollout
 from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.jobs.report.doubt import Doubt, explain, with_note
 from nomad_exporter.jobs.report.entries import job_report, trouble_details
-from nomad_exporter.jobs.report.progress import (
-    DeploymentProgress,
-    count_running,
-    mention_left_behind,
-    summarize,
-    what_is_missing,
-)
 from nomad_exporter.jobs.report.selection import PlacedJob
 from nomad_exporter.jobs.states import REPLACEMENT, JobState
+from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import NO_REMEDY, Remedy, nomad_command
 from nomad_exporter.output.reports.report import OK_REASON, CheckState, Report
 
@@ -48,6 +47,29 @@ _NOT_ROLLED_OUT_ADVICE = (
 _TOO_EARLY_ADVICE = "It is too early to tell. Ask again, with a --wait that covers the whole deployment."
 
 _ANOTHER_VERSION_ADVICE = "Submitting the old file unchanged does not change this answer."
+
+STEADY_SECONDS = 10.0
+"""How long an allocation must have run if Nomad does not judge its health. It is Nomad's ``min_healthy_time``."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DeploymentProgress:
+    """What one attempt knows about the version that the check follows."""
+
+    region: RegionKey
+    followed: Version
+    """The version that was the newest when the check began."""
+    rollout: Rollout
+    judged: JudgedJob
+    """The job, judged without the faults of its older versions."""
+    read_at: float
+    """The Unix time before the job was read, by Nomad's clock."""
+
+    @property
+    def deployment_status(self) -> DeploymentStatus | None:
+        """The status of the followed version's deployment. None if it has succeeded, or if there is none."""
+        deployment = self.judged.job.deployment
+        return deployment.status if deployment and deployment.version == self.followed.number else None
 
 
 class DeploymentReason(StrEnum):
@@ -161,9 +183,9 @@ def _works(progress: DeploymentProgress) -> _Conclusion | None:
     judged = progress.judged
     place = f"namespace {judged.job.key.namespace} of region {progress.region.name} (cluster {progress.region.cluster})"
     if judged.job.kind in LASTING_KINDS:
-        if judged.verdict.state is not JobState.RUNNING or what_is_missing(progress):
+        if judged.verdict.state is not JobState.RUNNING or _what_is_missing(progress):
             return None
-        left_behind = mention_left_behind(progress.rollout)
+        left_behind = _mention_left_behind(progress.rollout)
         result = f"runs in full in {place}: {join_fragments(judged.verdict.summary, left_behind)}"
     else:
         # Until the scheduler has seen a new version, the result is that of the version before.
@@ -183,7 +205,7 @@ def _failed_deployment(progress: DeploymentProgress) -> _Conclusion | None:
     trouble = why_version_failed(number, progress.rollout.allocations)
     message = join_fragments(f"the deployment of version {number} has failed", describe_trouble(trouble))
     remedy = _remedy(progress, JobState.DEPLOYMENT_FAILED, trouble)
-    message = join_fragments(message, count_running(progress))
+    message = join_fragments(message, _count_running(progress))
     return _Conclusion(CheckState.CRITICAL, JobState.DEPLOYMENT_FAILED, message, remedy, trouble)
 
 
@@ -194,7 +216,7 @@ def _awaiting_promotion(progress: DeploymentProgress) -> _Conclusion | None:
         return None  # Nomad keeps calling a canary healthy that has begun to crash.
     # The task groups without canaries are updated meanwhile, and must not be broken.
     with_canaries = {each.group for each in progress.rollout.new if each.awaits_promotion}
-    if what_is_missing(progress, except_groups=with_canaries):
+    if _what_is_missing(progress, except_groups=with_canaries):
         return None
     message = f"the canaries of version {progress.followed.number} are healthy, and wait for promotion"
     remedy = _remedy(progress, JobState.AWAITING_PROMOTION, None)
@@ -234,7 +256,7 @@ def _not_rolled_out(progress: DeploymentProgress) -> _Conclusion | None:
     queued = [group for group in judged.job.groups if group.placement_reason]
     if queued and progress.rollout.old:
         trouble = why_queued(judged.job, queued)
-        message = f"version {number} does not work: {count_running(progress)}; {describe_queued(judged.job, queued)}"
+        message = f"version {number} does not work: {_count_running(progress)}; {describe_queued(judged.job, queued)}"
         remedy = _remedy(progress, JobState.UNPLACEABLE, trouble)
         return _Conclusion(CheckState.CRITICAL, JobState.UNPLACEABLE, message, remedy, trouble)
     if any(allocation.is_live or allocation.has_finished for allocation in progress.rollout.new):
@@ -273,7 +295,7 @@ def _not_yet(progress: DeploymentProgress) -> _Conclusion:
     verdict = judged.verdict
     is_lasting = judged.job.kind in LASTING_KINDS
     goal = "does not run in full yet" if is_lasting else "has not succeeded yet"
-    missing = what_is_missing(progress) if is_lasting and verdict.state is JobState.RUNNING else ""
+    missing = _what_is_missing(progress) if is_lasting and verdict.state is JobState.RUNNING else ""
     message = f"version {progress.followed.number} {goal}: {join_fragments(summarize(progress), missing)}"
     remedy = verdict.remedy_in(progress.region.name)
     if remedy is None:
@@ -291,3 +313,51 @@ def _remedy(progress: DeploymentProgress, state: JobState, trouble: Trouble | No
 def _command(progress: DeploymentProgress, subcommand: str) -> str:
     key = progress.judged.job.key
     return nomad_command(subcommand, key.id, region=progress.region.name, options={"namespace": key.namespace})
+
+
+def _count_running(progress: DeploymentProgress) -> str:
+    """Return how many allocations run. After "does not work", a bare "2 of 2 running" would seem a contradiction."""
+    finding = progress.judged.verdict.finding
+    return f"{finding}, counting all versions" if progress.rollout.old else finding
+
+
+def summarize(progress: DeploymentProgress) -> str:
+    """Return the verdict about the job as a fragment."""
+    return replace(progress.judged.verdict, finding=_count_running(progress)).summary
+
+
+def _what_is_missing(progress: DeploymentProgress, except_groups: Container[str] = ()) -> str:
+    """Say what the allocations of a job lack for a yes. Return an empty text if they lack nothing.
+
+    The counts of the job include all versions, and Nomad may not have begun the deployment yet.
+    """
+    old = [allocation for allocation in progress.rollout.old if allocation.group not in except_groups]
+    if old:
+        return f"another version is left in {format_count(len(old), 'allocation')}"
+    live = [each for each in progress.rollout.new if each.is_live and each.group not in except_groups]
+    groups = [group for group in wanted_groups(progress.judged.job) if group.name not in except_groups]
+    is_short = any((group.running or 0) < (group.wanted or 1) for group in groups)
+    if is_short or len(live) < sum(group.wanted or 1 for group in groups):
+        return "not all allocations run"
+    unproven = sum(not _is_proven(allocation, progress.read_at) for allocation in live)
+    if unproven:
+        return f"waiting for {format_count(unproven, 'allocation')} to run for long enough"
+    return ""
+
+
+def _is_proven(allocation: Allocation, read_at: float) -> bool:
+    """Return whether an allocation runs, and either Nomad has found it healthy, or it has run for long enough."""
+    if allocation.status != "running":
+        return False
+    # Nomad keeps calling an allocation healthy even if a task crashes just after its min_healthy_time.
+    for task in allocation.tasks:
+        started = min(task.last_step, allocation.changed)  # The client's clock may be ahead.
+        if task.streak and read_at - started < task.streak.recovery_seconds:
+            return False
+    return allocation.is_healthy or read_at - allocation.changed >= STEADY_SECONDS
+
+
+def _mention_left_behind(rollout: Rollout) -> str:
+    """Name the ineligible clients on which a system job keeps an older version, if there are any."""
+    names = [allocation.origin.node_name for allocation in rollout.left_behind]
+    return f"an older version stays on ineligible clients: {format_list(sorted(set(names)))}" if names else ""

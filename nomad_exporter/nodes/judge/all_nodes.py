@@ -5,15 +5,17 @@ from __future__ import annotations
 from collections.abc import Container
 from dataclasses import replace
 
-from nomad_exporter.nodes.judge.backdating import backdate
 from nomad_exporter.nodes.judge.conditions import GONE, MISSING, NodeCondition, own_condition
-from nomad_exporter.nodes.judge.drivers import follow_drivers
 from nomad_exporter.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
-from nomad_exporter.nodes.judge.removal import remember_autoscaled_groups, removed_lost_nodes
 from nomad_exporter.nodes.judge.replacement import find_successors
-from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes, follow_drivers
+from nomad_exporter.nodes.read.history import NodeHistory
 from nomad_exporter.nodes.read.model import Nodes
-from nomad_exporter.nodes.read.node import Node
+from nomad_exporter.nodes.read.node import DOWN, Node
+from nomad_exporter.nodes.read.source import NODES_LIMIT
+
+AUTOSCALED_SECONDS = 24 * 3600.0
+"""For how long a replaced node shows that its group is autoscaled. By default, Nomad lists the node for that long."""
 
 
 def judge_nodes(
@@ -24,7 +26,7 @@ def judge_nodes(
     if previous and _has_same_inputs(previous, nodes, ephemeral) and not has_new_history and now < previous.valid_until:
         return previous
 
-    removed = removed_lost_nodes(nodes, previous, now) if previous else ()
+    removed = _removed_lost_nodes(nodes, previous, now) if previous else ()
     removed_ids = {node.id for node in removed}
     with_removed = replace(nodes, listed=nodes.listed + removed) if removed else nodes
 
@@ -38,7 +40,7 @@ def judge_nodes(
 
     earlier_pairs = previous.successors if previous else {}
     if has_new_history:
-        judged_alone = [backdate(judged, nodes.history.found.get(judged.node.id)) for judged in judged_alone]
+        judged_alone = [_backdate(judged, nodes.history.found.get(judged.node.id)) for judged in judged_alone]
         earlier_pairs = {}  # These pairs were chosen without the times.
 
     successors = find_successors(with_removed, judged_alone, earlier_pairs, now)
@@ -47,7 +49,7 @@ def judge_nodes(
         tuple(_excuse_if_missing(judged, successors, ephemeral) for judged in judged_alone),
         successors,
         listed=nodes.listed,
-        autoscaled_until=remember_autoscaled_groups(nodes, previous, now) if previous else {},
+        autoscaled_until=_remember_autoscaled_groups(nodes, previous, now) if previous else {},
         ephemeral=ephemeral,
     )
 
@@ -116,3 +118,47 @@ def _excuse_if_missing(judged: JudgedNode, replaced_ids: Container[str], ephemer
     if judged.node.id in replaced_ids:
         return replace(judged, condition=NodeCondition.REPLACED)
     return judged
+
+
+def _backdate(judged: JudgedNode, history: NodeHistory | None) -> JudgedNode:
+    """Return a node with the times of its ``history`` in place of the time of the exporter's first list.
+
+    A time after that list is ignored, because it comes from a server whose clock is wrong.
+    """
+    if history is None:
+        return judged
+    if not judged.is_first_seen_exact and history.oldest_event <= judged.first_seen:
+        judged = replace(judged, first_seen=history.oldest_event, is_first_seen_exact=history.is_complete)
+    was_gone_at_start = judged.condition in GONE and not judged.is_since_exact
+    if not was_gone_at_start:
+        return judged
+    if 0 < history.loss_index <= judged.loss_index:
+        judged = replace(judged, loss_index=history.loss_index)
+    if history.loss_time is not None and history.loss_time <= judged.since:
+        judged = replace(judged, since=history.loss_time, is_since_exact=True)
+    return judged
+
+
+def _removed_lost_nodes(nodes: Nodes, previous: JudgedNodes, now: float) -> tuple[Node, ...]:
+    """Return the recently lost nodes that are no longer among the ``nodes``, as Nomad has last listed them.
+
+    That includes ephemeral nodes. Their clients may still be polled, and only the node shows that this is no fault.
+
+    Garbage collection removes only nodes that are down. If any other node leaves the list, somebody has purged it.
+    """
+    lost = previous.with_condition(NodeCondition.LOST, NodeCondition.VANISHED)
+    recent_ids = [each.node.id for each in lost if each.node.status == DOWN and now < each.kept_until]
+    removed = [previous.answer.by_id[node_id] for node_id in recent_ids if node_id not in nodes.by_id]
+    room = NODES_LIMIT - len(nodes.listed)
+    return tuple(removed[:room])
+
+
+def _remember_autoscaled_groups(nodes: Nodes, previous: JudgedNodes, now: float) -> dict[tuple[str, str, str], float]:
+    """Return until when each group counts as autoscaled because of replaced nodes that Nomad has removed."""
+    ends = dict(previous.autoscaled_until)
+    for node_id in previous.successors:
+        replaced = previous.by_id.get(node_id)
+        if replaced and node_id not in nodes.by_id:
+            group = replaced.node.group
+            ends[group] = max(ends.get(group, now), replaced.since + AUTOSCALED_SECONDS)
+    return {group: end for group, end in ends.items() if now < end}

@@ -7,9 +7,9 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from functools import cached_property
+from typing import NamedTuple
 
 from nomad_exporter.nodes.judge.conditions import GONE, NodeCondition
-from nomad_exporter.nodes.judge.drivers import LostDriver
 from nomad_exporter.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Drain, Driver, Node
@@ -19,6 +19,22 @@ KEPT_SECONDS = 3600.0
 """For how long after its loss a node stays lost even if Nomad removes it. A purge looks the same, so this is short."""
 
 _UNDETECTED = "it was healthy before, and Nomad no longer detects it"
+
+MEMORY_SECONDS = 24 * 3600.0
+"""For how long a driver is missed. After that time, somebody is assumed to have removed it on purpose."""
+
+
+class LostDriver(NamedTuple):
+    """A driver that the exporter has seen healthy on a node, and that is unhealthy or undetected by now."""
+
+    name: str
+    since: float
+    """The Unix time of the first list in which the driver was not healthy."""
+
+    @property
+    def forgotten_at(self) -> float:
+        """The Unix time from which the driver is no longer missed."""
+        return self.since + MEMORY_SECONDS
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,3 +177,13 @@ class JudgedNodes:
     def _not_ready(self) -> tuple[JudgedNode, ...]:
         # Problems are found more often than nodes change, and nearly all nodes are ready.
         return tuple(judged for judged in self.nodes if judged.condition is not NodeCondition.READY)
+
+
+def follow_drivers(node: Node, before: Node, lost: tuple[LostDriver, ...], now: float) -> tuple[LostDriver, ...]:
+    """Return the lost drivers of a ``node``, given the node and its ``lost`` drivers in the previous list.
+
+    If Docker is stopped while a client starts, Nomad lists no driver for it.
+    """
+    healthy = {driver.name for driver in node.drivers if driver.is_healthy}
+    newly_lost = [LostDriver(driver.name, now) for driver in before.drivers if driver.is_healthy]
+    return tuple(each for each in (*lost, *newly_lost) if each.name not in healthy and now < each.forgotten_at)

@@ -20,7 +20,7 @@ from contextlib import suppress
 
 from nomad_exporter.base.certificates import read_chain
 from nomad_exporter.nomad.client.errors import CLOSED_ERRORS, Dropped
-from nomad_exporter.nomad.client.retry_budget import RetryBudget
+from nomad_exporter.nomad.client.network import RetryBudget
 from nomad_exporter.nomad.client.sockets import remaining
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import math
+import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
+from weakref import WeakSet
 
-from nomad_exporter.nomad.client.ages import Ages
+from nomad_exporter.base.certificates import Chain
+from nomad_exporter.base.clock import phase
+from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.resolver import Resolver
-from nomad_exporter.nomad.client.retry_budget import RetryBudget
 
 Waiting = Callable[[], AbstractContextManager[None]]
 """Returns a context manager to put around a blocking call, such as ``recv``.
@@ -24,6 +27,95 @@ SPARE_DESCRIPTORS = 2048
 
 If the limit of open files is low, only a quarter of the descriptors is kept free.
 """
+
+MIN_AGE = 60.0
+"""The lowest mean age in seconds. The mean is higher if new connections would take more than ``MAX_SHARE``."""
+
+MIN_AGE_OF_DISCOVERED_CLIENT = 600.0
+"""Replaces ``MIN_AGE``. Discovery follows the address of such a client.
+
+A renewed certificate, or a firewall that blocks only new connections, is seen that much later.
+"""
+
+SHORTEST_LIFETIME = 24 * 3600.0
+"""A certificate with a shorter lifetime keeps ``MIN_AGE``.
+
+A program may renew a certificate when 5% of its lifetime is left, and the exporter warns when 4% is left. With a
+short lifetime, a connection that is kept for ten minutes would hide the renewal until after that warning.
+"""
+
+MAX_SHARE = 0.04
+"""The share of a core that new connections may take. That is a tenth of what the polls of 5,000 agents take."""
+
+MAX_CLIENTS = 10
+"""For how many clients requests may be retried in vain within ``PERIOD_SECONDS``."""
+
+PERIOD_SECONDS = 60.0
+
+
+class Ages:
+    """Chooses the maximum age of each connection. Safe for threads.
+
+    The age is about a minute, or ten minutes for a discovered client. In a large fleet it is longer, because the
+    handshakes would otherwise cost too much CPU time.
+    """
+
+    def __init__(self) -> None:
+        self._owners: WeakSet[object] = WeakSet()
+        self._mean_cost = 0.0
+
+    def add(self, owner: object) -> None:
+        """Count one more agent to which connections are kept, for as long as ``owner`` exists."""
+        self._owners.add(owner)
+
+    def record(self, cost: float) -> None:
+        """Add the CPU time of a new connection, in seconds, to the moving average."""
+        if self._mean_cost:
+            self._mean_cost = 0.9 * self._mean_cost + 0.1 * cost
+        else:
+            self._mean_cost = cost
+
+    def find(self, agent: Agent, chain: Chain) -> float:
+        """Return the maximum age of a connection to an agent that has presented this ``chain``, in seconds.
+
+        An agent's age differs from the mean by up to a quarter, so that the handshakes do not all come together.
+        """
+        min_age = MIN_AGE
+        if agent.is_discovered_client and all(certificate.lifetime >= SHORTEST_LIFETIME for certificate in chain):
+            min_age = MIN_AGE_OF_DISCOVERED_CLIENT
+        cost_of_fleet = len(self._owners) * self._mean_cost
+        mean_age = max(min_age, cost_of_fleet / MAX_SHARE)
+        return mean_age * (0.75 + phase(agent.name) / 2)
+
+
+class RetryBudget:
+    """Says whose requests may be retried. Safe for threads.
+
+    The retries for one agent can take a hundred connections. If thousands of clients die behind a TCP proxy, retries
+    for each of them would keep the exporter busy for many minutes, and so delay the report of the outage.
+    """
+
+    def __init__(self) -> None:
+        self._lock = threading.RLock()
+        self._expiries: dict[Hashable, float] = {}
+
+    def has_room_for(self, owner: Hashable, now: float) -> bool:
+        """Return whether ``owner`` has a share, or could take one. ``now`` is in monotonic seconds."""
+        with self._lock:
+            self._expiries = {each: expiry for each, expiry in self._expiries.items() if expiry > now}
+            return owner in self._expiries or len(self._expiries) < MAX_CLIENTS
+
+    def take(self, owner: Hashable, now: float) -> bool:
+        """Give ``owner`` a share, if one is left. Return whether it has a share."""
+        with self._lock:
+            if self.has_room_for(owner, now):
+                self._expiries.setdefault(owner, now + PERIOD_SECONDS)
+            return owner in self._expiries
+
+    def give_back(self, owner: Hashable) -> None:
+        """Free the share of ``owner``, if it has one."""
+        with self._lock:
+            self._expiries.pop(owner, None)
 
 
 @dataclass(frozen=True, slots=True)

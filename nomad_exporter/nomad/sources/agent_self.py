@@ -6,7 +6,8 @@ Only an allow-list of the fields in ``config`` is read, because the other fields
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from itertools import islice
 from typing import Annotated
 
 import msgspec
@@ -15,8 +16,7 @@ from msgspec.json import Decoder
 from nomad_exporter.nomad import stats
 from nomad_exporter.nomad.bounded import SMALL_BODY_ENTRIES, BoundedDecoder
 from nomad_exporter.nomad.decoding import INTEGER, OBJECT, TEXT, TEXT_LIMIT, LenientDecoder, shared
-from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role
-from nomad_exporter.nomad.raft_configuration import parse_configuration, parse_peers
+from nomad_exporter.nomad.models import SUFFRAGES, AgentSelf, Member, RaftServer, Role
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import KIB
 from nomad_exporter.nomad.sources.members import decode_member
@@ -29,7 +29,36 @@ UNKNOWN_LIMIT = 50
 _ROLE_OF_GROUP = {"nomad": Role.SERVER, "client": Role.CLIENT}
 """The groups of stats that show a role of the agent."""
 
-_CONFIGURATION_PARSERS = {"raft.latest_configuration": parse_configuration, "raft.raft_peers": parse_peers}
+
+def _parse_configuration(text: str) -> tuple[RaftServer, ...] | None:
+    """Return the servers in a text such as ``[{Suffrage:Voter ID:a1 Address:10.0.0.1:4647}]``.
+
+    Return None if any part of the text is invalid.
+    """
+    # One server beyond the limit is enough to reject the text.
+    matches = list(islice(_SERVER.finditer(text), RAFT_SERVERS_LIMIT + 1))
+    matched_text = " ".join(match.group() for match in matches)
+    if text != f"[{matched_text}]":
+        return None
+    servers = tuple(RaftServer(*match.groups()) for match in matches)
+    if not _is_possible(servers):
+        return None
+    return servers
+
+
+def _parse_peers(text: str) -> tuple[RaftServer, ...] | None:
+    """Return the servers in the list of addresses that Nomad reported before 0.5.5, or None if the list is invalid.
+
+    All of these servers are voters.
+    """
+    addresses = text.split(",", RAFT_SERVERS_LIMIT)
+    servers = tuple(RaftServer("Voter", id=address, address=address) for address in addresses)
+    if not _is_possible(servers):
+        return None
+    return servers
+
+
+_CONFIGURATION_PARSERS = {"raft.latest_configuration": _parse_configuration, "raft.raft_peers": _parse_peers}
 """The stats that list the servers of the Raft configuration, with their parsers. The preferred stat comes first."""
 
 _TEXT_LIMITS = {"raft.latest_configuration": 65536, "raft.raft_peers": 65536, "client.known_servers": 32768}
@@ -37,6 +66,11 @@ _TEXT_LIMITS = {"raft.latest_configuration": 65536, "raft.raft_peers": 65536, "c
 
 _KNOWN: dict[str, Stat] = {stat.path: stat for stat in stats.STATS}
 _UNKNOWN_KEY = re.compile(r"[a-z][a-z0-9_]{0,63}")
+
+RAFT_SERVERS_LIMIT = 100
+"""Maximum number of servers in a valid Raft configuration. A real region has at most about seven."""
+
+_SERVER = re.compile(r"\{Suffrage:([^\s{}]+) ID:([^{}]*?) Address:([^\s{}]*)\}")
 
 
 class _Body(msgspec.Struct):
@@ -287,3 +321,17 @@ SELF = AgentSource(
     permission="agent:read",
     verdicts=("ready", "quorum"),
 )
+
+
+def _is_possible(servers: Sequence[RaftServer]) -> bool:
+    """Return whether a real Raft configuration can have these servers."""
+    if len(servers) > RAFT_SERVERS_LIMIT:
+        return False
+    # Raft itself rejects empty and duplicate IDs and addresses. A verdict must not count one server several times.
+    ids = {server.id for server in servers}
+    addresses = {server.address for server in servers}
+    if "" in ids or "" in addresses:
+        return False
+    if len(ids) < len(servers) or len(addresses) < len(servers):
+        return False
+    return all(server.suffrage in SUFFRAGES for server in servers)

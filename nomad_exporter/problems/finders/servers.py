@@ -13,7 +13,7 @@ from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot, SourceState
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, truncate
-from nomad_exporter.discovery.unnamed_servers import find_unnamed_servers
+from nomad_exporter.discovery.gaps import find_unnamed_servers
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources import MEMBERS, SELF, A

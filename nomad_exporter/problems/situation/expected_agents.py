@@ -13,7 +13,7 @@ from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.discovery.unnamed_servers import find_unnamed_servers
+from nomad_exporter.discovery.gaps import find_unnamed_servers
 from nomad_exporter.nodes.judge.conditions import GONE, MISSING
 from nomad_exporter.nodes.judge.texts import describe_node, node_remedy
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes

@@ -1,6 +1,6 @@
 """The differences between two states of the fleet, as events: changed verdicts and changed statuses of clusters.
 
-What a single poll changed is found by ``agents/differences.py``.
+What a single poll changed is found by ``agents/events.py``.
 """
 
 from __future__ import annotations

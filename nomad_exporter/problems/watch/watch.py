@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.jobs.differences import KnownRegions, compare_jobs
-from nomad_exporter.nodes.differences import KnownNodes, compare_nodes
+from nomad_exporter.jobs.events import KnownRegions, compare_jobs
+from nomad_exporter.nodes.events import KnownNodes, compare_nodes
 from nomad_exporter.output.events.event import Event
 from nomad_exporter.output.events.log import EventLog
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state

@@ -21,8 +21,29 @@ from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.problems.situation.expiry import has_unseen_certificate
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.machines import ListedNode, Machine
-from nomad_exporter.web.status.stats import Stats, agent_stats
 from nomad_exporter.web.status.times import age_text, span_text, time_text
+
+Stats = Mapping[str, Mapping[str, str]]
+"""Texts by their label, under the title of their group."""
+
+_PATHS: Stats = {
+    "Raft": {
+        "State": "raft.state",
+        "Term": "raft.term",
+        "Last log index": "raft.last_log_index",
+        "Commit index": "raft.commit_index",
+        "Applied index": "raft.applied_index",
+        "Peers": "raft.num_peers",
+    },
+    "Serf": {
+        "Members": "serf.members",
+        "Failed": "serf.failed",
+        "Left": "serf.left",
+        "Health score (0 is best)": "serf.health_score",
+    },
+    "Client": {"Allocations": "client.num_allocations", "Known servers": "client.known_servers"},
+    "Runtime": {"Goroutines": "runtime.goroutines", "CPUs": "runtime.cpu_count", "Go version": "runtime.version"},
+}
 
 
 class MachineFacts(NamedTuple):
@@ -170,3 +191,22 @@ def _newest_answers(snapshot: Snapshot, now: Instant) -> str:
         else:
             parts.append(f"{state.source.name} never")
     return ", ".join(parts)
+
+
+def agent_stats(snapshot: Snapshot, now: Instant, max_age: float) -> Stats:
+    """Return the values that an agent reports. Return none if its newest poll has failed, or is too old."""
+    state = snapshot[SELF]
+    if state.answer is None or state.failure or state.age_without_rest(now) > max_age:
+        return {}
+    groups = {title: _read_group(state.answer, paths) for title, paths in _PATHS.items()}
+    return {title: values for title, values in groups.items() if values}
+
+
+def _read_group(answer: AgentSelf, paths: Mapping[str, str]) -> Mapping[str, str]:
+    values = {}
+    for label, path in paths.items():
+        if path in answer.numbers:
+            values[label] = f"{answer.numbers[path]:,}"
+        elif answer.texts.get(path):
+            values[label] = answer.texts[path].replace(",", ", ")  # A list can then wrap.
+    return values

@@ -22,8 +22,7 @@ from nomad_exporter.problems.selection import with_causes_and_effects
 from nomad_exporter.problems.traits import Area
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
-from nomad_exporter.web.status.job_counts import count_check_results, list_numbers
-from nomad_exporter.web.status.jobs import JobRow, ShownJob, job_row
+from nomad_exporter.web.status.jobs import JobRow, ShownJob, count_check_results, job_row, list_numbers
 from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.pauses import shown_problems
 from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_with_problems

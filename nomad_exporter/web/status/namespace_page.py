@@ -20,8 +20,7 @@ from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.headline import JUST_CHANGED, Headline, headline
-from nomad_exporter.web.status.job_counts import describe_jobs
-from nomad_exporter.web.status.jobs import JobRow, ShownJob, find_jobs, job_row
+from nomad_exporter.web.status.jobs import JobRow, ShownJob, describe_jobs, find_jobs, job_row
 from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.overview import MAX_ROWS
 from nomad_exporter.web.status.pauses import shown_problems

@@ -22,8 +22,7 @@ from nomad_exporter.problems.situation.region_timelines import job_statuses
 from nomad_exporter.problems.situation.situation import Situation, with_roles
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.headline import JUST_CHANGED, Headline, headline
-from nomad_exporter.web.status.job_counts import describe_jobs
-from nomad_exporter.web.status.jobs import JobRow, ShownJob, find_jobs, job_row
+from nomad_exporter.web.status.jobs import JobRow, ShownJob, describe_jobs, find_jobs, job_row
 from nomad_exporter.web.status.machines import Machine, find_machines
 from nomad_exporter.web.status.pauses import shown_problems
 from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_of_worst

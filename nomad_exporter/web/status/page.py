@@ -2,21 +2,33 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Sequence
+from dataclasses import replace
+from heapq import nsmallest
+from typing import Any
 
 from nomad_exporter.agents.judge.all_agents import AgentState
+from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.http_server.http import Request, Response
 from nomad_exporter.jobs.report.selection import JobSelection, select_jobs
+from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.problems.situation.failing_clients import failing_node_ids
+from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.region_jobs import of_clusters
+from nomad_exporter.problems.situation.region_timelines import node_statuses
 from nomad_exporter.problems.situation.situation import (
     Situation,
     in_clusters,
     reduced_situation,
     situation_of_agents,
+    situation_of_fleet,
     whole_situation,
 )
+from nomad_exporter.problems.situation.statuses import MachineStatus
+from nomad_exporter.problems.situation.verdicts import judge_with_advice
 from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import enum_parameter, first_value, select_agents, selected_clusters
 from nomad_exporter.web.site import Site
@@ -27,13 +39,12 @@ from nomad_exporter.web.status.job_page import build_job_page
 from nomad_exporter.web.status.jobs import ShownJob, find_jobs
 from nomad_exporter.web.status.lists import list_jobs, list_machines, respond_with_lists
 from nomad_exporter.web.status.machine_page import build_machine_page, machines_named
-from nomad_exporter.web.status.machines import find_machines
+from nomad_exporter.web.status.machines import find_machines, sortable_name
 from nomad_exporter.web.status.matching import MAX_SEARCH_LENGTH, fold, matching_jobs, matching_machines, split_words
 from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.namespace_page import build_namespace_page
 from nomad_exporter.web.status.overview import MAX_ROWS, build_overview
 from nomad_exporter.web.status.plain_text import render_job_text, render_namespace_text, render_text
-from nomad_exporter.web.status.ready_clients import situation_with_few_ready_clients
 from nomad_exporter.web.status.recent_changes import recent_changes
 from nomad_exporter.web.templates import accepts_html
 
@@ -95,7 +106,7 @@ def _selected_situation(site: Site, request: Request, clusters: Collection[str],
     if request.query_params.get("agent"):
         situation = situation_of_agents(site, select_agents(site, request, now), now)
     elif accepts_html(request) and not request.query_params.keys() & {"state", "role", "all"}:
-        situation = situation_with_few_ready_clients(site, now, MAX_ROWS)
+        situation = _situation_with_few_ready_clients(site, now, MAX_ROWS)
     else:
         situation = whole_situation(site, now)
     return in_clusters(situation, clusters)
@@ -163,3 +174,36 @@ def _words_of(name: str) -> Sequence[str]:
 
 def _ask_to_choose(noun: str, name: str, found: Sequence[object]) -> str:
     return f"Several {noun}s are called {name}" if found else f"No {noun} is known as {name}"
+
+
+def _situation_with_few_ready_clients(known: Knowledge, now: Instant, number: int) -> Situation:
+    """Return the whole situation, but of the discovered and ready clients of each region only the first ``number``."""
+    entries, ready = _separate_ready_clients(known, now)
+    left_out = {}
+    for region, by_id in ready.items():
+        first = nsmallest(number, by_id.values(), key=lambda entry: sortable_name(entry.snapshot.agent.name))
+        entries += first
+        left_out[region] = by_id.keys() - {entry.snapshot.agent.id for entry in first}
+    situation = situation_of_fleet(known, judge_with_advice(known, entries, now), now)
+    return replace(situation, left_out_nodes=left_out)
+
+
+def _separate_ready_clients(
+    known: Knowledge, now: Instant
+) -> tuple[list[Entry[Any]], dict[RegionKey, dict[str, Entry[Any]]]]:
+    """Return the other agents, and the discovered clients that are healthy and have a ready node, by their node IDs."""
+    state = known.fleet_state()
+    nodes = known.nodes(now)
+    failing = failing_node_ids(known.jobs(now), nodes, now)
+    statuses = {region: node_statuses(state, region, listed, failing) for region, listed in nodes.items()}
+
+    others = []
+    ready: dict[RegionKey, dict[str, Entry[Any]]] = defaultdict(dict)
+    for entry in known.store.entries():
+        agent = entry.snapshot.agent
+        profile = state.profile_at(entry.snapshot, now, known.thresholds) if agent.is_discovered else None
+        if profile and statuses.get(profile.region, {}).get(agent.id) is MachineStatus.READY:
+            ready[profile.region][agent.id] = entry
+        else:
+            others.append(entry)
+    return others, ready

@@ -6,7 +6,7 @@ from itertools import accumulate
 
 import pytest
 
-from nomad_exporter.cli.init.meta_join import join_meta
+from nomad_exporter.cli.init.rules import join_meta
 from tests.support.rule_tests import (
     START,
     RuleTest,

@@ -10,7 +10,7 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families 
 
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.jobs.differences import compare_jobs
+from nomad_exporter.jobs.events import compare_jobs
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.jobs.subject import JOBS
@@ -18,7 +18,7 @@ from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.output.metrics.formats import Format
-from nomad_exporter.regions.render import region_sections
+from nomad_exporter.regions.metrics import region_sections
 from tests.support.fuzzing import STATUSES, mutated
 from tests.support.job_server import RECORDING, recorded_allocations
 from tests.support.pages import NOW, get, handle

@@ -15,8 +15,8 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.nodes.read.source import NODE_LIST
 from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import Address, Agent
-from nomad_exporter.nomad.raft_configuration import RAFT_SERVERS_LIMIT
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply
+from nomad_exporter.nomad.sources.agent_self import RAFT_SERVERS_LIMIT
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from tests.support.hostile import HEALTHY_SERVER, autopilot_body, configuration, members_body, peers, server_body
 from tests.support.pages import NOW, get, handle, site_of

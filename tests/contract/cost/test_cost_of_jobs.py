@@ -30,7 +30,7 @@ from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session
-from nomad_exporter.regions.render import region_sections, render_listing
+from nomad_exporter.regions.metrics import region_sections, render_listing
 from nomad_exporter.regions.store import RegionStore
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, CONFIG

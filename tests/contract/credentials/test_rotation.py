@@ -18,8 +18,7 @@ import trustme
 from cryptography import x509
 
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
-from nomad_exporter.nomad.client.ages import Ages
-from nomad_exporter.nomad.client.network import Network
+from nomad_exporter.nomad.client.network import Ages, Network
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason

@@ -16,8 +16,8 @@ from nomad_exporter.agents.judge.reasons import VERDICT_REASONS
 from nomad_exporter.agents.judge.report import check_state
 from nomad_exporter.agents.metrics.render import render_agent
 from nomad_exporter.agents.poller import poll
-from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.store import Store
+from nomad_exporter.agents.transitions import PROOFS
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cli import entry
 from nomad_exporter.cli.init.prometheus import LABEL_VALUE_LENGTH_LIMIT

@@ -15,7 +15,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.reads import READ_SECONDS, JobReader, JobsRead
 from nomad_exporter.cli.check.jobs.regions import RegionAccess
-from nomad_exporter.config.checks import ChecksConfig
+from nomad_exporter.config.jobs import ChecksConfig
 from nomad_exporter.jobs.checks.options import CheckOptions
 from nomad_exporter.jobs.checks.source import Checks, read_checks
 from nomad_exporter.jobs.checks.summary import sum_checks

@@ -13,7 +13,7 @@ from nomad_exporter.http_server.http import HTTPError, Request, Response
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.web.bridge import bridge
+from nomad_exporter.web.health import bridge
 from nomad_exporter.web.selection import select_agent
 from tests.support.pages import NOW, failed, fleet, get, handle, health, recorded, site_of, store_of
 

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from nomad_exporter.base import logs
-from nomad_exporter.base.repeats import QUIET_SECONDS
+from nomad_exporter.base.logs import QUIET_SECONDS
 from tests.support.waiting import PATIENCE, PROCESS_PATIENCE
 
 LOG = logs.get_logger("nomad_exporter.some.module")

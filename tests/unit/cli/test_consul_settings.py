@@ -10,8 +10,8 @@ import click
 import pytest
 
 from nomad_exporter.cli.entry import command
-from nomad_exporter.config.checks import ChecksConfig
 from nomad_exporter.config.errors import ConfigError, DocumentError
+from nomad_exporter.config.jobs import ChecksConfig
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.settings import CONSUL_SETTINGS
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls

@@ -15,9 +15,8 @@ import click
 import pytest
 
 from nomad_exporter import __version__
-from nomad_exporter.cli.entry import COMMANDS, command
+from nomad_exporter.cli.entry import COMMANDS, LIBRARY_VARIABLES, command
 from nomad_exporter.cli.options import help_text
-from nomad_exporter.cli.process import LIBRARY_VARIABLES
 from nomad_exporter.config import parsers
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config

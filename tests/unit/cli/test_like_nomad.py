@@ -6,7 +6,7 @@ import click
 import pytest
 
 from nomad_exporter.nomad.agent import Secret
-from nomad_exporter.nomad.client.diagnosis import diagnose
+from nomad_exporter.nomad.client.classification import diagnose
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from tests.support.commands import load_by_command
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.drain.output import format_drain_lines
+from nomad_exporter.drain.report import format_drain_lines
 from tests.support.drain_layouts import Cluster
 from tests.support.work import work
 from tests.unit.drain.forecasts import NO, UNKNOWN, YES, cluster_with, constraint, reasons

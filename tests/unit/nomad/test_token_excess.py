@@ -8,8 +8,7 @@ from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session
-from nomad_exporter.nomad.token_excess import JOBS_PATH, LIST_JOBS, MANAGEMENT, find_write, read_excess
-from nomad_exporter.nomad.token_rights import read_rights
+from nomad_exporter.nomad.token_excess import JOBS_PATH, LIST_JOBS, MANAGEMENT, find_write, read_excess, read_rights
 from nomad_exporter.nomad.token_validity import PATH
 from tests.support.answers import REFUSED, FakeClock, FakeWire
 

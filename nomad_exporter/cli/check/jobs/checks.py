@@ -10,7 +10,7 @@ from nomad_exporter.agents.poller import Wire
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again
 from nomad_exporter.cli.check.jobs.reads import MIN_READ_SECONDS, READ_SECONDS, JobsRead
-from nomad_exporter.config.checks import ChecksConfig
+from nomad_exporter.config.jobs import ChecksConfig
 from nomad_exporter.jobs.checks.options import CheckOptions, may_have_acls
 from nomad_exporter.jobs.checks.source import Checks, read_checks, without_results
 from nomad_exporter.jobs.checks.summary import SummedChecks, sum_checks

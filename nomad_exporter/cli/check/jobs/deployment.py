@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
+from nomad_exporter.agents.judge.verdict import describe_failure
 from nomad_exporter.agents.poller import Wire
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.base.text import list_known
-from nomad_exporter.cli.check.jobs.federation import ask_for_region, require_single_region
-from nomad_exporter.cli.check.jobs.hints import read_hint, report_doubt
+from nomad_exporter.base.text import list_known, printable
+from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again, is_not_allowed
 from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.reads import READ_SECONDS, JobsRead
 from nomad_exporter.cli.check.jobs.run import JOBS_TOKEN_REMEDY, JobsCheck
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
-from nomad_exporter.jobs.judge.region import failure_gap
+from nomad_exporter.jobs.judge.region import GapReason, failure_gap
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.jobs.read.endpoints.copies import has_copy
@@ -25,21 +27,32 @@ from nomad_exporter.jobs.read.session import JobSession, is_denied
 from nomad_exporter.jobs.report.answer import report_jobs
 from nomad_exporter.jobs.report.deployment import (
     DeploymentAnswer,
+    DeploymentProgress,
     clients_relied_on,
     report_deployment,
     with_doubt,
 )
 from nomad_exporter.jobs.report.entries import SelectionReason, gap_report, job_labels, job_name
-from nomad_exporter.jobs.report.progress import DeploymentProgress
-from nomad_exporter.jobs.report.selection import JobSelection, PlacedJob, find_job
+from nomad_exporter.jobs.report.selection import ALL_NAMESPACES, JobSelection, PlacedJob, find_job
 from nomad_exporter.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.session import Session
-from nomad_exporter.output.reports.report import Report
+from nomad_exporter.nomad.sources import MEMBERS
+from nomad_exporter.nomad.sources.regions import REGIONS
+from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.output.reports.report import CheckState, Report
 
 ROLLOUT_SHARE = 0.25
 """The share of an attempt's time that is kept for reading the rollout."""
+
+_OWN_REGION = "global"
+"""Nomad registers a job for this region in the region of the agent that receives the job, whatever its name is."""
+
+_NAME_THE_REGION = Remedy(
+    "Add --region NAME with the region to which you submit the job, and set NOMAD_ADDR or --nomad.address to an agent "
+    "of that region."
+)
 
 
 class DeploymentCheck:
@@ -61,7 +74,7 @@ class DeploymentCheck:
     ) -> None:
         self._jobs = jobs
         self._selection = selection
-        self._hint = read_hint(environment, selection)
+        self._hint = _read_hint(environment, selection)
         self._environment = environment
         self._is_hint_refuted = False
         """Whether the namespace of the hint is known to have no copy of the job."""
@@ -99,7 +112,7 @@ class DeploymentCheck:
             return DeploymentAnswer(overview.answer, is_final=is_wrong_name)
         if len(found) > 1:
             names = list_known(placed.region.name for placed in found)
-            return ask_for_region(self._selection, f"Several regions have a job {self._selection.job}: {names}.")
+            return _ask_for_region(self._selection, f"Several regions have a job {self._selection.job}: {names}.")
         answer = self._find_doubt(found[0], deadline) or self._follow(found[0], began, deadline)
         # What was not read may be a failing check, or the same job in another region.
         if answer.report.ok and overview.survey.gaps:
@@ -114,7 +127,7 @@ class DeploymentCheck:
         reads = [self._jobs.read_of(placed.region, placed.judged.job.key) for placed in found] or self._jobs.reads
         for read in reads:
             session = self._session(read, deadline)
-            answer = require_single_region(self._selection, session, read.agent, self._environment)
+            answer = _require_single_region(self._selection, session, read.agent, self._environment)
             if answer:
                 return answer
         return None
@@ -128,9 +141,9 @@ class DeploymentCheck:
         session = JobSession(self._session(read, deadline), read.options)
         copy = has_copy(session, read.selected[0].id, self._hint)
         if isinstance(copy, Failure):
-            return report_doubt(self._selection, self._hint, key.namespace, copy)
+            return _report_doubt(self._selection, self._hint, key.namespace, copy)
         if copy:
-            return report_doubt(self._selection, self._hint, key.namespace, None)
+            return _report_doubt(self._selection, self._hint, key.namespace, None)
         self._is_hint_refuted = True
         return None
 
@@ -184,3 +197,76 @@ def _unread(placed: PlacedJob, failure: Failure) -> Report:
     report = gap_report(placed.region, failure_gap(failure))
     report = report._replace(name=job_name(placed, with_region=False), labels=job_labels(placed))
     return report._replace(remedy=JOBS_TOKEN_REMEDY) if is_denied(failure) else report
+
+
+def _require_single_region(
+    selection: JobSelection, session: Session, agent: Snapshot, environment: Mapping[str, str]
+) -> DeploymentAnswer | None:
+    """Return the answer that asks for ``--region``, or None if the ``agent`` is known to be in no federation.
+
+    A job file can name any region, and Nomad forwards the job there. So in a federation, neither the address nor
+    ``NOMAD_REGION`` shows which copy of the job a pipeline has submitted.
+    """
+    listed = REGIONS.poll(session)
+    if isinstance(listed, Failure):
+        return _report_failure(selection, "/v1/regions", listed)
+    # Nomad drops a region from its list when all its servers have failed, which can happen after the submission.
+    gossip = answer_or_ask_again(agent, MEMBERS, session)
+    if isinstance(gossip, Failure) and not is_not_allowed(gossip):
+        return _report_failure(selection, "/v1/agent/members", gossip)
+    regions = set(listed.names)
+    if gossip and not isinstance(gossip, Failure):
+        regions.update(member.region for member in gossip.members if member.region and member.status != "left")
+    if len(regions) > 1:
+        return _ask_for_region(selection, f"The cluster has several regions: {list_known(sorted(regions))}.")
+    variable = printable(environment.get("NOMAD_REGION", ""))
+    if variable not in ("", _OWN_REGION, *regions):
+        return _ask_for_region(selection, f"NOMAD_REGION is {variable}, but the agent is in region {listed.names[0]}.")
+    return None
+
+
+def _ask_for_region(selection: JobSelection, message: str) -> DeploymentAnswer:
+    """Return the final answer that the job is ambiguous without ``--region``."""
+    report = Report(str(selection), CheckState.UNKNOWN, SelectionReason.AMBIGUOUS_JOB, message, _NAME_THE_REGION)
+    return DeploymentAnswer(report, is_final=True)
+
+
+def _report_failure(selection: JobSelection, path: str, failure: Failure) -> DeploymentAnswer:
+    message = f"The cluster may have several regions, because {path} has failed ({describe_failure(failure)})."
+    return DeploymentAnswer(Report(str(selection), CheckState.UNKNOWN, GapReason.UNREAD, message, _NAME_THE_REGION))
+
+
+def _read_hint(environment: Mapping[str, str], selection: JobSelection) -> str:
+    """Return the namespace to which the variable points. It is empty if there is none, or if an option settles it.
+
+    ``nomad job run`` obeys the variable, unless the job file overrides it. So it cannot select a copy of the job. It
+    only shows where else the pipeline may have submitted the job. All is pure.
+    """
+    namespace = printable(environment.get("NOMAD_NAMESPACE", ""))
+    if selection.namespace or namespace == ALL_NAMESPACES:
+        return ""
+    return namespace
+
+
+def _report_doubt(selection: JobSelection, hint: str, found: str, failure: Failure | None) -> DeploymentAnswer:
+    """Return the answer if the job is in the namespace ``found``, and the namespace ``hint`` may have a copy.
+
+    Without a ``failure``, that copy is known to exist.
+    """
+    if failure is None:
+        finding = "which also has a job with that ID"
+    elif is_denied(failure):
+        finding = "which the token may not read"
+    else:
+        finding = f"which could not be read: {failure.detail}"
+    message = (
+        f"A job {selection.job} is in namespace {found}. But with NOMAD_NAMESPACE={hint}, you may have submitted your "
+        f"job to namespace {hint}, {finding}."
+    )
+    advice = (
+        f"To ask about namespace {hint}, add --namespace {shlex.quote(hint)}, with a token that has list-jobs and "
+        f"read-job there. If your job file sends the job to namespace {found}, add --namespace {shlex.quote(found)} "
+        "instead."
+    )
+    report = Report(str(selection), CheckState.UNKNOWN, SelectionReason.AMBIGUOUS_JOB, message, Remedy(advice))
+    return DeploymentAnswer(report, is_final=failure is None or is_denied(failure))

@@ -80,7 +80,7 @@ class Starter:
     def check_drain(self, client: str, region: str) -> int:
         """Ask whether the services on a ``client`` have a place elsewhere. An empty ``region`` selects all regions."""
         from nomad_exporter.cli.check.jobs.drain import DrainCheck
-        from nomad_exporter.drain.output import format_drain_json, format_drain_lines
+        from nomad_exporter.drain.report import format_drain_json, format_drain_lines
 
         finder = RegionFinder(self._selection, self._config.poll.timeout, self._connect, clock.now, self._warn)
         check = DrainCheck(

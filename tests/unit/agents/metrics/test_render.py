@@ -7,8 +7,7 @@ from typing import Any
 from msgspec import structs
 
 from nomad_exporter.agents.history import Transition
-from nomad_exporter.agents.metrics.catalogue import NAMES
-from nomad_exporter.agents.metrics.render import SERIES_PER_HOUR, Rendered, render_agent
+from nomad_exporter.agents.metrics.render import NAMES, SERIES_PER_HOUR, Rendered, render_agent
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.nomad.agent import Address, Agent

@@ -14,7 +14,7 @@ from nomad_exporter.cli.check.jobs.client_health import ClientPoller
 from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.run import JobsCheck
 from nomad_exporter.cli.check.selection import Selection
-from nomad_exporter.config.checks import ChecksConfig
+from nomad_exporter.config.jobs import ChecksConfig
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.jobs.report.answer import JobsReport
 from nomad_exporter.jobs.report.selection import select_jobs

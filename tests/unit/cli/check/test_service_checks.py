@@ -7,7 +7,7 @@ import pytest
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.reads import JobsRead
-from nomad_exporter.config.checks import ChecksConfig
+from nomad_exporter.config.jobs import ChecksConfig
 from nomad_exporter.jobs.checks.nomad import MAX_REQUESTS
 from nomad_exporter.jobs.read.model import Jobs
 from nomad_exporter.jobs.read.options import JobOptions

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from nomad_exporter.cli.entry import command
-from nomad_exporter.cli.init.grafana import link_dashboard
+from nomad_exporter.cli.init.files import link_dashboard
 from tests.unit.cli.init.runs import REFUSED
 
 

@@ -7,7 +7,7 @@ from msgspec import structs
 
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.jobs.causes import PlacementReason
-from nomad_exporter.jobs.differences import compare_jobs
+from nomad_exporter.jobs.events import compare_jobs
 from nomad_exporter.jobs.judge.check_gaps import OMISSIONS
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.read.check_results import (
@@ -24,7 +24,7 @@ from nomad_exporter.jobs.report.output import jobs_to_dict
 from nomad_exporter.jobs.report.selection import select_jobs
 from nomad_exporter.output.reports.report import CheckState
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.web.status.job_counts import describe_jobs
+from nomad_exporter.web.status.jobs import describe_jobs
 from tests.support.answers import REFUSED
 from tests.support.job_facts import KEY, NOON, batch, deployment, group, service, system, trouble
 from tests.support.region_jobs import read

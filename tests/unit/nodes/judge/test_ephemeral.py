@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.nodes.differences import compare_nodes
-from nomad_exporter.nodes.events import NodeChange
+from nomad_exporter.nodes.events import NodeChange, compare_nodes
 from nomad_exporter.nodes.judge.all_nodes import judge_nodes
 from nomad_exporter.nodes.judge.ephemeral import EphemeralNodes
 from nomad_exporter.nodes.read.model import Nodes

@@ -6,7 +6,7 @@ import pytest
 
 from nomad_exporter.nomad.client.connection_limit import MEMORY_SECONDS, RETRY_SECONDS, ConnectionLimit
 from nomad_exporter.nomad.client.errors import Dropped
-from nomad_exporter.nomad.client.retry_budget import MAX_CLIENTS, PERIOD_SECONDS, RetryBudget
+from nomad_exporter.nomad.client.network import MAX_CLIENTS, PERIOD_SECONDS, RetryBudget
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT, HANDSHAKE_CUT_OFF
 

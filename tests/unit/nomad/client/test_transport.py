@@ -18,8 +18,7 @@ import responses
 
 from nomad_exporter import __version__
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
-from nomad_exporter.nomad.client.ages import Ages
-from nomad_exporter.nomad.client.network import Network
+from nomad_exporter.nomad.client.network import Ages, Network
 from nomad_exporter.nomad.client.transport import Transport, find_transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import SELF, Reply
@@ -402,7 +401,7 @@ def test_closed_new_connection_is_retried_in_search_of_a_limit(monkeypatch: pyte
 @pytest.mark.parametrize(("role", "outcome"), [("server", Reply(200, b"body")), ("client", CLOSED)])
 def test_only_clients_need_the_budget_for_retries(monkeypatch: pytest.MonkeyPatch, role: str, outcome) -> None:
     monkeypatch.setattr("nomad_exporter.nomad.client.connection_limit.RETRY_SECONDS", PATIENCE)
-    monkeypatch.setattr("nomad_exporter.nomad.client.retry_budget.MAX_CLIENTS", 0)
+    monkeypatch.setattr("nomad_exporter.nomad.client.network.MAX_CLIENTS", 0)
     with scripted(KeepAliveAgent([NOTHING], [COMPLETE])) as address:
         assert send_request(address, tls=Tls(server_name=f"{role}.global.nomad")) == outcome
 

@@ -12,7 +12,7 @@ import trustme
 
 from nomad_exporter.base.clock import now
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
-from nomad_exporter.nomad.client.diagnosis import diagnose
+from nomad_exporter.nomad.client.classification import diagnose
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.consul_failures import consul_failure

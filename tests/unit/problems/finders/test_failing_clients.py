@@ -6,7 +6,7 @@ import pytest
 
 from nomad_exporter.jobs.judge.clients import LONG_WAIT
 from nomad_exporter.jobs.read.client_symptoms import FAILURE_SECONDS, RETRY_SECONDS
-from nomad_exporter.nodes.judge.drivers import MEMORY_SECONDS
+from nomad_exporter.nodes.judge.verdict import MEMORY_SECONDS
 from nomad_exporter.nodes.read.node import Driver
 from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.problems.finders.nodes import GONE_DRIVER_SECONDS

@@ -9,7 +9,7 @@ import pytest
 from nomad_exporter.agents.judge.live import live
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.server_health import is_unresponsive
-from nomad_exporter.agents.metrics.clusters import CLUSTERS
+from nomad_exporter.agents.metrics.verdicts import CLUSTERS
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.discovery.cluster import Discovery, Region
 from nomad_exporter.discovery.inventory import Inventory

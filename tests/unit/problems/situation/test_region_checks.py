@@ -14,7 +14,7 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.problems.situation.region_checks import region_checks
 from nomad_exporter.problems.situation.region_jobs import region_jobs
-from nomad_exporter.regions.render import region_sections, render_listing
+from nomad_exporter.regions.metrics import region_sections, render_listing
 from nomad_exporter.regions.store import RegionStore
 from tests.support.answers import REFUSED
 from tests.support.check_server import CheckServer

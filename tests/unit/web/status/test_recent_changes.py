@@ -11,8 +11,7 @@ from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.jobs.differences import compare_jobs
-from nomad_exporter.jobs.events import JobChange, about_job
+from nomad_exporter.jobs.events import JobChange, about_job, compare_jobs
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.models import Member, Members
