@@ -12,7 +12,7 @@ from msgspec import structs
 
 from nomad_exporter.agents.judge.ready import HEARTBEAT_TTL
 from nomad_exporter.agents.judge.thresholds import Thresholds
-from nomad_exporter.agents.node_name import with_node_name
+from nomad_exporter.agents.nomad_names import with_node_name
 from nomad_exporter.agents.outdated import find_outdated, has_returned, is_first_answer_of_follower
 from nomad_exporter.agents.rpc_probe import with_rpc_error
 from nomad_exporter.agents.snapshot import Reading, Snapshot

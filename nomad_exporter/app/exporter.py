@@ -54,10 +54,10 @@ from nomad_exporter.problems.record.recorder import Recorder
 from nomad_exporter.problems.situation.region_checks import region_checks
 from nomad_exporter.problems.situation.unproven_clients import can_find_unproven_nodes, find_unproven_nodes
 from nomad_exporter.problems.watch.watch import CALM_TICK_SECONDS, TICK_SECONDS, Watch
-from nomad_exporter.regions.listing import Listing
 from nomad_exporter.regions.metrics import render_listing
 from nomad_exporter.regions.reader import RegionReader
 from nomad_exporter.regions.store import RegionStore
+from nomad_exporter.regions.subject import Listing
 from nomad_exporter.schedule.schedule import Schedule
 from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable
 from nomad_exporter.web.self_metrics import SelfMetrics

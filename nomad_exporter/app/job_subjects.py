@@ -12,9 +12,8 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.config.jobs import JobsConfig
 from nomad_exporter.config.model import Config
-from nomad_exporter.drain.room.read import read_room
+from nomad_exporter.drain.room.read import find_exemption, find_marks, is_calm, read_room
 from nomad_exporter.drain.room.subject import ROOM, ROOM_METRICS, Exemption, Room
-from nomad_exporter.drain.room.timing import find_exemption, find_marks, is_calm
 from nomad_exporter.jobs.checks.options import CheckOptions, may_have_acls
 from nomad_exporter.jobs.checks.source import Checks, read_checks
 from nomad_exporter.jobs.checks.summary import sum_checks
@@ -35,10 +34,9 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.session import Session
-from nomad_exporter.regions.listing import Listing
 from nomad_exporter.regions.metrics import SubjectMetrics
 from nomad_exporter.regions.store import RegionStore
-from nomad_exporter.regions.subject import Subject
+from nomad_exporter.regions.subject import Listing, Subject
 
 FindNodes = Callable[[RegionKey], Listing[Nodes, JudgedNodes] | None]
 """Returns the newest listing of the nodes of a region."""
@@ -58,7 +56,7 @@ REFRESH_INTERVALS = 1.5
 LOOKS_PER_PAUSE = 15
 """How often in each pause the exporter looks whether a read is due. A look sends no request."""
 
-READ_SECONDS = 120.0
+ROOM_READ_SECONDS = 120.0
 """The time for a whole read, which sends a request for each client and each job, one after the other."""
 
 
@@ -187,7 +185,7 @@ def room_subject(
         clusters=config.jobs.clusters,
         is_due=partial(_is_due, regions, clock, pause),
         interval=pause / LOOKS_PER_PAUSE,
-        timeout=READ_SECONDS,
+        timeout=ROOM_READ_SECONDS,
         max_age=math.inf,
         metrics=ROOM_METRICS,
         annotate=partial(_with_changes, regions, clock),

@@ -11,9 +11,8 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
-from nomad_exporter.schedule.chores import Chore
 from nomad_exporter.schedule.schedule import Schedule
-from nomad_exporter.schedule.workers import Workers
+from nomad_exporter.schedule.workers import Chore, Workers
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -22,31 +22,30 @@ from nomad_exporter.base import stacks
 from nomad_exporter.base.log_queue import LineQueue
 from nomad_exporter.base.text import is_printable
 
-
-class JsonFormatter(logging.Formatter):
-    """Formats a record as a JSON object whose values are strings."""
-
-    def format(self, record: logging.LogRecord) -> str:
-        return json.dumps(dict(_fields(record)))
-
-
-class LogfmtFormatter(logging.Formatter):
-    """Formats a record as ``time=… level=info msg="…" agent=…``."""
-
-    def format(self, record: logging.LogRecord) -> str:
-        return " ".join(f"{key}={_quote(value)}" for key, value in _fields(record))
-
-
-_FORMATTERS = {"logfmt": LogfmtFormatter, "json": JsonFormatter}
-
-FORMATS = tuple(_FORMATTERS)
-
 LEVEL_NUMBERS = {"debug": logging.DEBUG, "info": logging.INFO, "warn": logging.WARNING, "error": logging.ERROR}
 """Python's level for each of the names that Prometheus uses."""
 
 LEVELS = tuple(LEVEL_NUMBERS)
 
 _STANDARD_ERROR = 2
+
+
+_LEVEL_NAMES = {number: name for name, number in LEVEL_NUMBERS.items()}
+_NEEDS_NO_QUOTES = re.compile(r"[^\s\"=\\\x00-\x1f\x7f]+")
+
+QUIET_SECONDS = 60.0
+"""How long the repeats of an event are suppressed after the event was logged."""
+
+MAX_LIMITED_EVENTS = 100
+"""How many different events have a limit of their own. All further events share one limit."""
+
+_FURTHER_EVENTS = object()
+
+
+@dataclass(slots=True)
+class _QuietPeriod:
+    ends_at: float
+    suppressed: int = 0
 
 
 class RepeatLimit:
@@ -64,7 +63,7 @@ class RepeatLimit:
         was last admitted.
         """
         with self._lock:
-            if key not in self._periods and len(self._periods) >= MAX_KEYS:
+            if key not in self._periods and len(self._periods) >= MAX_LIMITED_EVENTS:
                 key = _FURTHER_EVENTS
             period = self._periods.setdefault(key, _QuietPeriod(ends_at=now))
             if now < period.ends_at:
@@ -75,23 +74,6 @@ class RepeatLimit:
 
 
 _internal_errors = RepeatLimit()
-
-_LEVEL_NAMES = {number: name for name, number in LEVEL_NUMBERS.items()}
-_NEEDS_NO_QUOTES = re.compile(r"[^\s\"=\\\x00-\x1f\x7f]+")
-
-QUIET_SECONDS = 60.0
-"""How long the repeats of an event are suppressed after the event was logged."""
-
-MAX_KEYS = 100
-"""How many different events have a limit of their own. All further events share one limit."""
-
-_FURTHER_EVENTS = object()
-
-
-@dataclass(slots=True)
-class _QuietPeriod:
-    ends_at: float
-    suppressed: int = 0
 
 
 class Logger(logging.LoggerAdapter[logging.Logger]):
@@ -132,6 +114,25 @@ def get_logger(name: str) -> Logger:
 
 
 _log = get_logger(__name__)
+
+
+class JsonFormatter(logging.Formatter):
+    """Formats a record as a JSON object whose values are strings."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        return json.dumps(dict(_fields(record)))
+
+
+class LogfmtFormatter(logging.Formatter):
+    """Formats a record as ``time=… level=info msg="…" agent=…``."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        return " ".join(f"{key}={_quote(value)}" for key, value in _fields(record))
+
+
+_FORMATTERS = {"logfmt": LogfmtFormatter, "json": JsonFormatter}
+
+FORMATS = tuple(_FORMATTERS)
 
 
 def set_up_early() -> None:

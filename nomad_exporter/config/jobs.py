@@ -24,7 +24,10 @@ READ_SHARE = 1 / 3
 MAX_META_KEYS = 10
 """The maximum number of keys of ``meta``. Each key adds a label to a series of every job that has the key."""
 
-INTERVAL_SHARE = 1 / 2
+CHECKS_READ_SECONDS = 10.0
+"""The time for a whole read of checks, unless the interval is too short for it."""
+
+CHECKS_INTERVAL_SHARE = 1 / 2
 """The interval between reads of checks, as a share of the interval between reads of jobs."""
 
 
@@ -61,7 +64,7 @@ class ChecksConfig:
     """Whether Nomad's own checks are read. None means that they are read only where ACLs are off."""
     consul: Agent | None = None
     """The Consul agent whose checks are read, or None if Consul's checks are not read."""
-    interval: float = DEFAULT_INTERVAL * INTERVAL_SHARE
+    interval: float = DEFAULT_INTERVAL * CHECKS_INTERVAL_SHARE
     timeout: float = READ_SECONDS
     """The timeout for all requests of one read together."""
 
@@ -130,12 +133,12 @@ def _meta_keys(settings: Settings) -> tuple[str, ...]:
 
 def build_checks_config(settings: Settings, jobs: JobsConfig) -> ChecksConfig:
     """Return what ``settings`` say about service checks. Raises ConfigError."""
-    interval = jobs.interval * INTERVAL_SHARE
+    interval = jobs.interval * CHECKS_INTERVAL_SHARE
     return ChecksConfig(
         nomad=settings.nomad_checks,
         consul=_build_consul(settings),
         interval=interval,
-        timeout=min(READ_SECONDS, interval * MAX_TIMEOUT_SHARE),
+        timeout=min(CHECKS_READ_SECONDS, interval * MAX_TIMEOUT_SHARE),
     )
 
 

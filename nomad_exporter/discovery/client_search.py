@@ -21,7 +21,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources.node import NodeDetails, concerns_only_one_node, read_node_details
 from nomad_exporter.nomad.versions import major_and_minor
-from nomad_exporter.regions.replay import is_replaying
+from nomad_exporter.regions.headers import is_replaying
 
 FILTER_VERSION = (1, 3)
 """The first version of Nomad that filters nodes. Older versions ignore a filter without an error."""

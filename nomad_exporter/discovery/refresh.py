@@ -28,7 +28,7 @@ from nomad_exporter.nomad.agent import Address, Agent, Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member, Role
 from nomad_exporter.nomad.sources import MEMBERS
-from nomad_exporter.regions.listing import confirmed_id
+from nomad_exporter.regions.subject import confirmed_id
 
 _NO_SERVERS = Failure(FailureReason.DECODE, "gossip has no server of the region")
 

@@ -20,7 +20,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.session import Read, Session, T
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.regions.listing import Listing
+from nomad_exporter.regions.subject import Listing
 
 MAX_SERVERS = 7
 """The most servers that one step of a round asks, one after the other."""

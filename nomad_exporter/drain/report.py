@@ -18,9 +18,16 @@ from nomad_exporter.jobs.read.endpoints.fields import shown
 from nomad_exporter.jobs.report.doubt import Doubt, explain, with_note
 from nomad_exporter.jobs.report.entries import key_labels, region_labels
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.output.reports.lines import remedy_lines, report_lines
 from nomad_exporter.output.reports.remedy import NO_REMEDY, Remedy
-from nomad_exporter.output.reports.report import OK_REASON, CheckState, Report, downgrade, to_dict
+from nomad_exporter.output.reports.report import (
+    OK_REASON,
+    CheckState,
+    Report,
+    downgrade,
+    remedy_lines,
+    report_lines,
+    to_dict,
+)
 
 
 class _Row(NamedTuple):

@@ -1,4 +1,4 @@
-"""Runs the event loop, and handles the signals that stop the server or reload the configuration."""
+"""Runs the event loop, accepts connections, and handles the signals for a stop and for a reload."""
 
 from __future__ import annotations
 
@@ -6,17 +6,19 @@ import asyncio
 import contextlib
 import signal
 import socket
+import ssl
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
 
 import uvloop
 
-from nomad_exporter.http_server.accept import GetContext, accept
 from nomad_exporter.http_server.asgi import Application
-from nomad_exporter.http_server.protocol import ConnectionGroup, ConnectionLimits
+from nomad_exporter.http_server.protocol import Connection, ConnectionGroup, ConnectionLimits
 from nomad_exporter.http_server.tasks import start_task
+from nomad_exporter.http_server.tls import CLIENT_HOST
 
 GRACE_SECONDS = 1
 """How long running responses may take after a stop was requested."""
@@ -26,6 +28,15 @@ THREADS = 5
 
 CallSoon = Callable[[Callable[[], object]], object]
 """Runs a function on the event loop of the server. Safe for threads."""
+
+ACCEPT_PAUSE_SECONDS = 0.1
+"""How long to wait after a connection could not be accepted, usually because too many files are open."""
+
+MAX_ACCEPTED_AT_ONCE = 32
+"""How many connections are accepted in one round of the event loop."""
+
+GetContext = Callable[[], ssl.SSLContext | None]
+"""Returns the TLS context for new connections, or None for plain HTTP."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -92,3 +103,67 @@ async def _start_threads() -> None:
     # If the system refuses a thread, or the barrier times out, serve with fewer threads.
     with contextlib.suppress(RuntimeError):
         await asyncio.gather(*(loop.run_in_executor(None, barrier.wait, 1.0) for _ in range(THREADS)))
+
+
+async def accept(listening: socket.socket, group: ConnectionGroup, get_context: GetContext) -> None:
+    """Accept the connections of a socket until the task is cancelled.
+
+    ``loop.create_server`` is not used, for two reasons. It would keep its first TLS context after a reload. And it
+    would count a connection only after its handshake, so clients could use up all open files with unfinished
+    handshakes.
+    """
+    loop = asyncio.get_running_loop()
+    listening.setblocking(False)
+    tasks: set[asyncio.Task[None]] = set()  # The event loop itself keeps no reference to a task.
+    while True:
+        try:
+            first = await loop.sock_accept(listening)
+        except OSError:
+            await asyncio.sleep(ACCEPT_PAUSE_SECONDS)
+            continue
+        for client, address in (first, *_accept_waiting(listening)):
+            context = get_context()
+            connection = Connection(group, client, _host_of(address), partial(_is_current, get_context, context))
+            group.add(connection)
+            task = start_task(_connect(client, connection, group, context), "connection")
+            tasks.add(task)
+            task.add_done_callback(tasks.discard)
+
+
+def _accept_waiting(listening: socket.socket) -> Iterator[tuple[socket.socket, object]]:
+    """Accept the connections that are already waiting, up to a limit."""
+    # In each round, the event loop waits for the interpreter lock. One connection per round would be too slow.
+    with contextlib.suppress(OSError):
+        for _ in range(MAX_ACCEPTED_AT_ONCE - 1):
+            client, address = listening.accept()
+            client.setblocking(False)
+            yield client, address
+
+
+def _host_of(address: object) -> str:
+    """Return the IP address of a client, or an empty text for a client of a Unix socket."""
+    if isinstance(address, tuple):
+        return str(address[0])
+    return ""
+
+
+def _is_current(get_context: GetContext, context: ssl.SSLContext | None) -> bool:
+    return get_context() is context
+
+
+async def _connect(
+    client: socket.socket, connection: Connection, group: ConnectionGroup, context: ssl.SSLContext | None
+) -> None:
+    """Hand the socket of a client to its ``connection``, after the TLS handshake if there is a ``context``."""
+    CLIENT_HOST.set(connection.host)
+    loop = asyncio.get_running_loop()
+    timeouts = {}
+    if context:
+        limits = group.limits
+        timeouts = {"ssl_handshake_timeout": limits.header_seconds, "ssl_shutdown_timeout": limits.write_seconds}
+    try:
+        with contextlib.suppress(OSError):  # The handshake failed.
+            await loop.connect_accepted_socket(lambda: connection, client, ssl=context, **timeouts)
+    finally:
+        if not connection.is_established:  # The event loop will not call connection_lost.
+            group.connections.discard(connection)

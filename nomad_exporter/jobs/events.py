@@ -11,8 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from nomad_exporter.jobs.conditions import Condition
-from nomad_exporter.jobs.judge.check_gaps import find_unknown_checks
-from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
+from nomad_exporter.jobs.judge.region import GapReason, RegionJobs, find_unknown_checks
 from nomad_exporter.jobs.judge.verdict import JobVerdict, JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Job, JobKey, JobKind
 from nomad_exporter.jobs.states import JobState

@@ -12,7 +12,7 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.metrics.family import Family, Samples, T, with_leading_labels
 from nomad_exporter.output.metrics.formats import Labels, Section
 from nomad_exporter.output.metrics.lines import Chunks, render_table, table_sections
-from nomad_exporter.regions.listing import Listing
+from nomad_exporter.regions.subject import Listing
 
 J = TypeVar("J")
 Item = TypeVar("Item", bound=Hashable)

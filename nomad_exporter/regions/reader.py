@@ -23,10 +23,9 @@ from nomad_exporter.nomad.token_validity import Validity
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.output.events.event import Event
 from nomad_exporter.regions.choice import servers_to_ask
-from nomad_exporter.regions.listing import Listing, describe_server
 from nomad_exporter.regions.skew import find_skew
 from nomad_exporter.regions.store import RegionStore
-from nomad_exporter.regions.subject import RegionSource, Subject
+from nomad_exporter.regions.subject import Listing, RegionSource, Subject, describe_server
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
 
 _log = logs.get_logger(__name__)

@@ -11,8 +11,7 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import A, Source
-from nomad_exporter.regions.listing import AskedServer, Listing
-from nomad_exporter.regions.subject import J, RegionSource, Subject
+from nomad_exporter.regions.subject import AskedServer, J, Listing, RegionSource, Subject
 
 
 class Rendering(Protocol):

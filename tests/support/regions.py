@@ -8,10 +8,10 @@ from nomad_exporter.app.job_subjects import job_subjects
 from nomad_exporter.app.node_subject import node_subject
 from nomad_exporter.config.model import build_config
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.regions.listing import AskedServer
 from nomad_exporter.regions.metrics import render_listing
 from nomad_exporter.regions.reader import RegionReader
 from nomad_exporter.regions.store import RegionStore
+from nomad_exporter.regions.subject import AskedServer
 from tests.support.settings import settings
 
 CONFIG = build_config(settings(), ())

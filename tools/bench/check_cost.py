@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from nomad_exporter.app.exporter import Exporter
-from nomad_exporter.app.interpreter import GC_THRESHOLDS
+from nomad_exporter.app.process import GC_THRESHOLDS
 from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.config.parsers import agent_url, consul_url
 from nomad_exporter.http_server.http import Response

@@ -24,8 +24,8 @@ from pathlib import Path
 from statistics import mean
 from typing import Any, NamedTuple
 
-from nomad_exporter.app.interpreter import GC_THRESHOLDS
-from nomad_exporter.app.job_subjects import READ_SECONDS
+from nomad_exporter.app.job_subjects import ROOM_READ_SECONDS
+from nomad_exporter.app.process import GC_THRESHOLDS
 from nomad_exporter.base.clock import now
 from nomad_exporter.config.parsers import agent_url
 from nomad_exporter.drain.room.read import read_room
@@ -89,7 +89,7 @@ def read_for_an_hour(api: RoomAPI, send: Send) -> Iterator[Read]:
         paths.append(path)
         return send(path, *arguments, **options)
 
-    new_session = partial(Session, send_and_count, now, READ_SECONDS)
+    new_session = partial(Session, send_and_count, now, ROOM_READ_SECONDS)
     room = Room()
     for _ in range(round(HOUR / PAUSE_SECONDS)):
         jobs = read_jobs(new_session(), _OPTIONS, None)

@@ -13,7 +13,7 @@ from enum import StrEnum
 
 from nomad_exporter.agents.judge.all_agents import AgentState, JudgedAgent
 from nomad_exporter.agents.judge.live import may_listen_elsewhere
-from nomad_exporter.agents.judge.quorum.leader import TermLeader
+from nomad_exporter.agents.judge.quorum.lookup import TermLeader
 from nomad_exporter.agents.judge.quorum.messages import describe_voters
 from nomad_exporter.agents.judge.quorum.server import NO_CONFIGURATION, judge_stop, quorum_verdict
 from nomad_exporter.agents.judge.quorum.state import QuorumState, VoterHealth

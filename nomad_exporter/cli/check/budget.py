@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import sys
+import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from contextlib import suppress
 from dataclasses import dataclass
+from queue import Empty, SimpleQueue
 
 from nomad_exporter.app.open_files import FILES_PER_AGENT, files_for_polls
+from nomad_exporter.base.clock import Clock, Instant
 
 RESERVED_SECONDS = 0.2
 """The part of the timeout that is kept for the verdicts, the output, and a thread that ends a little late."""
@@ -24,6 +28,8 @@ reach the ``FAIR_SHARE``, however long ``--timeout`` is.
 
 FILES_PER_THREAD = 2
 """How many files a poll has open at the same time. A TLS handshake needs a duplicate of the socket."""
+
+Work = Callable[[], None]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,3 +66,26 @@ def plan_budget(seconds: float, agents: int, file_limit: int) -> CheckBudget:
         max_threads=max(1, files // FILES_PER_THREAD),
         can_keep_connections=agents * FILES_PER_AGENT * FILES_PER_THREAD <= files,
     )
+
+
+def run_until(deadline: Instant, clock: Clock, functions: Iterable[Work], max_threads: int) -> None:
+    """Run the ``functions`` on daemon threads. Return when all have ended, or at the ``deadline``."""
+    queue: SimpleQueue[Work] = SimpleQueue()
+    for function in functions:
+        queue.put(function)
+    threads = []
+    # If the operating system refuses a thread, the threads that have started do all the work.
+    with suppress(RuntimeError):
+        for _ in range(min(queue.qsize(), max_threads)):
+            thread = threading.Thread(target=_run_queued, args=(queue,), daemon=True)
+            thread.start()
+            threads.append(thread)
+    for thread in threads:
+        thread.join(max(0.0, deadline.since(clock())))
+
+
+def _run_queued(queue: SimpleQueue[Work]) -> None:
+    with suppress(Empty):
+        while True:
+            function = queue.get_nowait()
+            function()

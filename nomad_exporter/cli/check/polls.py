@@ -21,8 +21,7 @@ from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base import durations, logs
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.cli.check.budget import CheckBudget
-from nomad_exporter.cli.check.threads import run_until
+from nomad_exporter.cli.check.budget import CheckBudget, run_until
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Health

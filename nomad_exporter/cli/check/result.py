@@ -9,8 +9,17 @@ from typing import Any
 
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.report import clusters_to_dict, summarize
-from nomad_exporter.output.reports.lines import join_lines, remedy_lines, report_lines, to_plain_text
-from nomad_exporter.output.reports.report import CheckState, Report, downgrade, to_dict, worst_first
+from nomad_exporter.output.reports.report import (
+    CheckState,
+    Report,
+    downgrade,
+    join_lines,
+    remedy_lines,
+    report_lines,
+    to_dict,
+    to_plain_text,
+    worst_first,
+)
 
 _VOTER_DETAILS = ("voters", "healthy", "quorum_size")
 """The details of a quorum report that become performance data for Nagios."""

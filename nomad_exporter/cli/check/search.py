@@ -13,15 +13,14 @@ from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.report import build_gap_report
 from nomad_exporter.agents.judge.verdict import Verdict
-from nomad_exporter.agents.node_name import with_node_name
-from nomad_exporter.agents.nomad_names import find_by_nomad_name, nomad_name
+from nomad_exporter.agents.nomad_names import find_by_nomad_name, nomad_name, with_node_name
 from nomad_exporter.agents.poller import Wire, poll
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.clock import Instant, now
 from nomad_exporter.base.text import format_list, list_known
+from nomad_exporter.cli.check.budget import run_until
 from nomad_exporter.cli.check.nodes import Histories, ListedNodes, explain_unpolled, list_nodes, read_histories
-from nomad_exporter.cli.check.threads import run_until
 from nomad_exporter.discovery.cluster import Discovery, Region, by_cluster, with_admissions, with_seeds
 from nomad_exporter.discovery.discovered_agent import DiscoveredAgent
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
@@ -47,7 +46,7 @@ DISCOVERY_SHARE = 0.5
 _PLAIN_NAME = re.compile(r"[A-Za-z0-9_.-]+")
 """A name that needs no escaping in a filter."""
 
-MAX_THREADS = 32
+MAX_NAME_THREADS = 32
 
 
 class Search:
@@ -281,7 +280,7 @@ def ask_for_names(agents: Sequence[Agent], deadline: Instant, warn: Warn) -> lis
 
     # Discovery already knows the names of its clients.
     questions = [partial(ask, agent) for agent in agents if not agent.is_discovered_client]
-    run_until(deadline, now, questions, MAX_THREADS)
+    run_until(deadline, now, questions, MAX_NAME_THREADS)
     return list(snapshots.values())
 
 

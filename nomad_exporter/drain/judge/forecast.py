@@ -23,16 +23,6 @@ from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.output.reports.report import OK_REASON
 
 
-class EndangeredReturn(NamedTuple):
-    """A waiting task group whose place a drain may take away."""
-
-    state: GroupState
-    is_certain: bool
-    """Whether it is a service for which only the drained client has a place."""
-    is_crowded_out: bool
-    """Whether the room that it has now cannot take both it and the allocations that move."""
-
-
 class DrainOutcome(StrEnum):
     """What a drain does to a job, the worst first. The value is the ``reason`` of a report."""
 
@@ -79,6 +69,16 @@ _STRANDED = "it waits for a new allocation, as after a crash, and only this clie
 _CROWDED = "it waits for a new allocation, as after a crash, and there is no room for both it and the jobs that move"
 _BATCH = "is batch work, for which the drain waits; what still runs at the drain's deadline is killed"
 _SYSTEM = "is a system job, whose allocation stops and does not move"
+
+
+class EndangeredReturn(NamedTuple):
+    """A waiting task group whose place a drain may take away."""
+
+    state: GroupState
+    is_certain: bool
+    """Whether it is a service for which only the drained client has a place."""
+    is_crowded_out: bool
+    """Whether the room that it has now cannot take both it and the allocations that move."""
 
 
 def forecast_drain(layout: Layout) -> list[Forecast]:

@@ -65,11 +65,11 @@ class _Namespace(Struct, gc=False, rename="pascal"):
     quota: str = ""
 
 
-_BODY = BoundedDecoder(Decoder(list[_Namespace]))
+_NAMESPACES = BoundedDecoder(Decoder(list[_Namespace]))
 
 NAMESPACES_WITH_QUOTA = JobRequest(
     "/v1/namespaces?prefix=",
-    lambda reply: frozenset(shown(each.name) for each in _BODY.decode(reply.body) if each.quota),
+    lambda reply: frozenset(shown(each.name) for each in _NAMESPACES.decode(reply.body) if each.quota),
 )
 """The names of these namespaces. Nomad lists every namespace in which the token has any capability."""
 

@@ -66,7 +66,7 @@ class Room:
     server: str = ""
     """The server that the newest read has asked."""
     marks: object = None
-    """What ``timing.find_marks`` returned when the result was made."""
+    """What ``read.find_marks`` returned when the result was made."""
     outdated_at: Instant | None = None
     """When the region was first seen to differ from the result. While this is None, no read is due."""
     versions: Mapping[tuple[JobKey, int], Any] = field(default_factory=dict)

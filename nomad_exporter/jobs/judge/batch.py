@@ -7,7 +7,6 @@ from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count
 from nomad_exporter.jobs.causes import Cause
-from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.jobs.judge.texts import describe_disconnected, describe_queued, describe_trouble, join_fragments
 from nomad_exporter.jobs.judge.troubles import (
     crash_loops,
@@ -19,7 +18,7 @@ from nomad_exporter.jobs.judge.troubles import (
     why_disconnected,
     why_queued,
 )
-from nomad_exporter.jobs.judge.verdict import JobVerdict
+from nomad_exporter.jobs.judge.verdict import Diagnosis, JobVerdict, build_verdict
 from nomad_exporter.jobs.read.model import Ending, Job, Outcome
 from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.jobs.states import RETRY_SEQUEL, JobState

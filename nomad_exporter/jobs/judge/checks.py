@@ -9,9 +9,8 @@ from typing import NamedTuple
 from nomad_exporter.base.text import format_count, printable, truncate
 from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.conditions import RUNS_NOWHERE, Condition
-from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.jobs.judge.texts import join_fragments, name_groups
-from nomad_exporter.jobs.judge.verdict import JobVerdict
+from nomad_exporter.jobs.judge.verdict import Diagnosis, JobVerdict, build_verdict
 from nomad_exporter.jobs.read.check_results import FailingCheck, GroupChecks, JobChecks, Provider
 from nomad_exporter.jobs.read.model import Group, Job
 from nomad_exporter.jobs.read.troubles import Phase, Trouble

@@ -15,10 +15,9 @@ from nomad_exporter.jobs.judge.batch import (
     mention_queue,
 )
 from nomad_exporter.jobs.judge.cron import next_launch
-from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.jobs.judge.texts import format_time, join_fragments
 from nomad_exporter.jobs.judge.troubles import mention_new_version, next_change
-from nomad_exporter.jobs.judge.verdict import JobVerdict
+from nomad_exporter.jobs.judge.verdict import Diagnosis, JobVerdict, build_verdict
 from nomad_exporter.jobs.read.model import Ending, Job, JobKey, Outcome, Runs
 from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.jobs.states import JobState

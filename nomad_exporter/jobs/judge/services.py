@@ -20,7 +20,6 @@ from nomad_exporter.jobs.judge.deployments import (
     progress_expected_by,
     update_expected_by,
 )
-from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.jobs.judge.remedy import JobRemedy, advice_about
 from nomad_exporter.jobs.judge.shortage import Shortage, has_counts, measure_shortage, wanted_groups
 from nomad_exporter.jobs.judge.texts import (
@@ -43,7 +42,7 @@ from nomad_exporter.jobs.judge.troubles import (
     why_disconnected,
     why_queued,
 )
-from nomad_exporter.jobs.judge.verdict import JobVerdict
+from nomad_exporter.jobs.judge.verdict import Diagnosis, JobVerdict, build_verdict
 from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Job, JobKind
 from nomad_exporter.jobs.read.troubles import Phase, Trouble
 from nomad_exporter.jobs.states import SYSTEM_JOB_SEQUEL, JobState, Retry

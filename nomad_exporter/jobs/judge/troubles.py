@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from itertools import chain
 
 from nomad_exporter.jobs.causes import Cause
-from nomad_exporter.jobs.judge.diagnosis import Diagnosis
 from nomad_exporter.jobs.judge.texts import describe_trouble, format_time
+from nomad_exporter.jobs.judge.verdict import Diagnosis
 from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job
 from nomad_exporter.jobs.read.troubles import DEFAULT_HEALTHY_DEADLINE, PLANNING_GRACE, Phase, Trouble
 from nomad_exporter.jobs.states import JobState

@@ -16,8 +16,8 @@ from nomad_exporter.jobs.read.evidence import has_failed_pull, has_silent_wait, 
 from nomad_exporter.jobs.read.facts import NO_FACTS, FactKind, Facts, read_missing_facts, refresh_facts
 from nomad_exporter.jobs.read.model import DeploymentStatus, JobKey, JobKind
 from nomad_exporter.jobs.read.options import EligibleNodes
-from nomad_exporter.jobs.read.outcomes import has_mixed_results, launch_time
 from nomad_exporter.jobs.read.run_lists import KINDS_WITH_RUNS, RunLists
+from nomad_exporter.jobs.read.runs import has_mixed_results, launch_time
 from nomad_exporter.jobs.read.session import JobSession
 from nomad_exporter.jobs.read.system_updates import unfinished_update
 

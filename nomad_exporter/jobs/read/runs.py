@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from nomad_exporter.jobs.read.endpoints.allocations import Allocations
-from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.jobs.causes import Cause
+from nomad_exporter.jobs.read.endpoints.allocations import Allocation, Allocations
+from nomad_exporter.jobs.read.endpoints.job_list import ListedJob, Summary
+from nomad_exporter.jobs.read.evidence import of_whole_allocation, trouble_of
 from nomad_exporter.jobs.read.facts import Facts
 from nomad_exporter.jobs.read.model import UNSUCCESSFUL, Ending, JobKind, Outcome, Runs
-from nomad_exporter.jobs.read.outcomes import ending_of, launch_time
 
 _UNCLEAR = Ending(Outcome.UNCLEAR)
+
+_RUN_ID = re.compile(r"/periodic-([0-9]{1,11})\Z")
 
 
 class Earlier(NamedTuple):
@@ -85,9 +89,9 @@ def _failure(endings: Mapping[float, Ending | None], launch: float | None, runs:
 def ending_by_facts(run: ListedJob, allocations: Facts[Allocations] | None) -> Ending | None:
     """Return how a batch job or a run has ended. ``allocations`` is None if the token may not read them."""
     if allocations is None:
-        return ending_of(run, None)
+        return _ending_of(run, None)
     own = allocations.of(run)
-    ending = ending_of(run, own)
+    ending = _ending_of(run, own)
     # Until the allocations are read, the run may have been killed, which must not end an earlier failure.
     if own is None and ending and ending.outcome is Outcome.SUCCESS:
         return _UNCLEAR
@@ -154,3 +158,62 @@ def _has_gap_in_history(job: ListedJob, runs: Sequence[ListedJob], earlier: Earl
         return False
     was_active_run_collected = earlier.runs.active > 0 and not runs
     return job.launches > earlier.job.launches or was_active_run_collected
+
+
+def launch_time(run: ListedJob) -> float:
+    """Return the Unix time for which a periodic run was scheduled, or at which a run was dispatched."""
+    found = _RUN_ID.search(run.id)
+    return float(found[1]) if found else run.submitted
+
+
+def has_mixed_results(job: ListedJob) -> bool:
+    """Return whether a job has ended with both failed and completed allocations.
+
+    The completed allocations may be successful retries, or the failed ones may have been given up.
+    """
+    if not job.has_ended or job.is_stopped:
+        return False
+    return job.has_failures and any(summary.complete > 0 for summary in job.summaries.values())
+
+
+def _ending_of(job: ListedJob, allocations: Allocations | None) -> Ending | None:
+    """Return how a batch job or a run has ended, or None if it has not ended.
+
+    If the ``allocations`` were not read or are gone, the summary decides. It counts a stopped allocation as complete.
+    """
+    if not job.has_ended:
+        return None
+    if job.is_stopped:
+        return Ending(Outcome.UNCLEAR)
+    # What has failed in an older version may no longer be wanted.
+    last_attempts = [allocation for allocation in allocations or () if not allocation.is_outdated]
+    if last_attempts:
+        return _by_allocations(last_attempts)
+    return Ending(_by_summaries(job))
+
+
+def _by_allocations(last_attempts: list[Allocation]) -> Ending:
+    unfinished = [allocation for allocation in last_attempts if not allocation.has_finished]
+    if not unfinished:
+        return Ending(Outcome.SUCCESS)
+    failed = [allocation for allocation in unfinished if allocation.status in ("failed", "lost")]
+    if failed:
+        return Ending(Outcome.FAILURE, trouble_of(max(failed, key=lambda allocation: allocation.changed)))
+    stopped = [
+        allocation for allocation in unfinished if allocation.status == "complete" or allocation.desired_status != "run"
+    ]
+    if not stopped:
+        return Ending(Outcome.UNCLEAR)
+    return Ending(Outcome.INTERRUPTED, trouble_of(stopped[0]) or of_whole_allocation(stopped[0], Cause.STOPPED))
+
+
+def _by_summaries(job: ListedJob) -> Outcome:
+    summaries = job.summaries.values()
+    if any(summary.failed + summary.lost > 0 and summary.complete <= 0 for summary in summaries):
+        return Outcome.FAILURE
+    # A batch job waits for a client, but a sysbatch job ends at once if no client matches.
+    if job.type == "sysbatch" and all(summary == Summary() for summary in summaries):
+        return Outcome.UNPLACED
+    if has_mixed_results(job) or not any(summary.complete > 0 for summary in summaries):
+        return Outcome.UNCLEAR
+    return Outcome.SUCCESS

@@ -17,8 +17,7 @@ from dataclasses import dataclass, replace
 from nomad_exporter.base.text import format_list, list_known
 from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.conditions import Condition
-from nomad_exporter.jobs.judge.check_gaps import OMISSIONS
-from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
+from nomad_exporter.jobs.judge.region import OMISSIONS, GapReason, RegionJobs
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import DeploymentStatus
 from nomad_exporter.jobs.report.entries import MAX_ENTRIES, SelectionReason, gap_report, job_name, job_report

@@ -12,8 +12,7 @@ from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.report.answer import JobsReport
 from nomad_exporter.jobs.report.entries import deployment_details, job_labels
 from nomad_exporter.jobs.report.survey import Survey
-from nomad_exporter.output.reports.lines import join_lines, remedy_lines, report_lines
-from nomad_exporter.output.reports.report import to_dict
+from nomad_exporter.output.reports.report import join_lines, remedy_lines, report_lines, to_dict
 
 
 def jobs_to_dict(report: JobsReport) -> Mapping[str, Any]:

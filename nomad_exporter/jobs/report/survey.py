@@ -7,8 +7,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from nomad_exporter.jobs.conditions import Condition
-from nomad_exporter.jobs.judge.check_gaps import find_unknown_checks
-from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs, find_unknown_checks
 from nomad_exporter.jobs.judge.verdict import LASTING_KINDS, JudgedJobs, Tally, severity_rank
 from nomad_exporter.jobs.read.check_results import Omission
 from nomad_exporter.jobs.read.model import JobKind

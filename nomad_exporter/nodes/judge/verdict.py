@@ -20,7 +20,7 @@ KEPT_SECONDS = 3600.0
 
 _UNDETECTED = "it was healthy before, and Nomad no longer detects it"
 
-MEMORY_SECONDS = 24 * 3600.0
+LOST_DRIVER_SECONDS = 24 * 3600.0
 """For how long a driver is missed. After that time, somebody is assumed to have removed it on purpose."""
 
 
@@ -34,7 +34,7 @@ class LostDriver(NamedTuple):
     @property
     def forgotten_at(self) -> float:
         """The Unix time from which the driver is no longer missed."""
-        return self.since + MEMORY_SECONDS
+        return self.since + LOST_DRIVER_SECONDS
 
 
 @dataclass(frozen=True, slots=True)

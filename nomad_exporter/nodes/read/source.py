@@ -26,8 +26,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import NoLeader, NomadRequest, Session
 from nomad_exporter.nomad.sizes import MIB
-from nomad_exporter.regions.headers import decode_index, has_leader
-from nomad_exporter.regions.replay import REPLAYING, is_replaying
+from nomad_exporter.regions.headers import REPLAYING, decode_index, has_leader, is_replaying
 
 NODES_LIMIT = 40_000
 """Maximum number of nodes in a region. A longer list is rejected."""

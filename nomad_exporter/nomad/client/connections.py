@@ -19,9 +19,8 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.proxy import connect_to_proxy, open_tunnel
 from nomad_exporter.nomad.client.resolver import resolve
 from nomad_exporter.nomad.client.sockets import connect, remaining, shut_down
-from nomad_exporter.nomad.client.stream import Stream
+from nomad_exporter.nomad.client.stream import WATCHDOG, Stream
 from nomad_exporter.nomad.client.tls import Certificates, Trust, read_certificates, unverified_context
-from nomad_exporter.nomad.client.watchdog import WATCHDOG
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.statuses import is_at_connection_limit
 

@@ -29,7 +29,7 @@ If the limit of open files is low, only a quarter of the descriptors is kept fre
 """
 
 MIN_AGE = 60.0
-"""The lowest mean age in seconds. The mean is higher if new connections would take more than ``MAX_SHARE``."""
+"""The lowest mean age in seconds. It is higher if new connections would take more than ``MAX_HANDSHAKE_SHARE``."""
 
 MIN_AGE_OF_DISCOVERED_CLIENT = 600.0
 """Replaces ``MIN_AGE``. Discovery follows the address of such a client.
@@ -44,13 +44,13 @@ A program may renew a certificate when 5% of its lifetime is left, and the expor
 short lifetime, a connection that is kept for ten minutes would hide the renewal until after that warning.
 """
 
-MAX_SHARE = 0.04
+MAX_HANDSHAKE_SHARE = 0.04
 """The share of a core that new connections may take. That is a tenth of what the polls of 5,000 agents take."""
 
-MAX_CLIENTS = 10
-"""For how many clients requests may be retried in vain within ``PERIOD_SECONDS``."""
+MAX_RETRIED_CLIENTS = 10
+"""For how many clients requests may be retried in vain within ``RETRY_PERIOD_SECONDS``."""
 
-PERIOD_SECONDS = 60.0
+RETRY_PERIOD_SECONDS = 60.0
 
 
 class Ages:
@@ -84,7 +84,7 @@ class Ages:
         if agent.is_discovered_client and all(certificate.lifetime >= SHORTEST_LIFETIME for certificate in chain):
             min_age = MIN_AGE_OF_DISCOVERED_CLIENT
         cost_of_fleet = len(self._owners) * self._mean_cost
-        mean_age = max(min_age, cost_of_fleet / MAX_SHARE)
+        mean_age = max(min_age, cost_of_fleet / MAX_HANDSHAKE_SHARE)
         return mean_age * (0.75 + phase(agent.name) / 2)
 
 
@@ -103,13 +103,13 @@ class RetryBudget:
         """Return whether ``owner`` has a share, or could take one. ``now`` is in monotonic seconds."""
         with self._lock:
             self._expiries = {each: expiry for each, expiry in self._expiries.items() if expiry > now}
-            return owner in self._expiries or len(self._expiries) < MAX_CLIENTS
+            return owner in self._expiries or len(self._expiries) < MAX_RETRIED_CLIENTS
 
     def take(self, owner: Hashable, now: float) -> bool:
         """Give ``owner`` a share, if one is left. Return whether it has a share."""
         with self._lock:
             if self.has_room_for(owner, now):
-                self._expiries.setdefault(owner, now + PERIOD_SECONDS)
+                self._expiries.setdefault(owner, now + RETRY_PERIOD_SECONDS)
             return owner in self._expiries
 
     def give_back(self, owner: Hashable) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from nomad_exporter.base.text import MAX_LISTED, format_list
-from nomad_exporter.jobs.judge.check_gaps import OMISSIONS, find_unknown_checks
+from nomad_exporter.jobs.judge.region import OMISSIONS, find_unknown_checks
 from nomad_exporter.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import Remedy

@@ -16,7 +16,7 @@ from nomad_exporter.problems.record.confirmation import TOGETHER
 from nomad_exporter.problems.record.ended import EndedProblem
 from nomad_exporter.problems.record.recurrence import tell_returns
 from nomad_exporter.web.status.headline import MAX_NAMES, cause_within_job, title
-from nomad_exporter.web.status.times import Moment, age_text, moment, span_text
+from nomad_exporter.web.status.words import Moment, age_text, moment, span_text
 
 MAX_CONFIRMED = 20
 """How many of the newest confirmed incidents get a row."""

@@ -21,12 +21,12 @@ from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.problems.situation.expiry import has_unseen_certificate
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.machines import ListedNode, Machine
-from nomad_exporter.web.status.times import age_text, span_text, time_text
+from nomad_exporter.web.status.words import age_text, span_text, time_text
 
 Stats = Mapping[str, Mapping[str, str]]
 """Texts by their label, under the title of their group."""
 
-_PATHS: Stats = {
+_STAT_PATHS: Stats = {
     "Raft": {
         "State": "raft.state",
         "Term": "raft.term",
@@ -198,7 +198,7 @@ def agent_stats(snapshot: Snapshot, now: Instant, max_age: float) -> Stats:
     state = snapshot[SELF]
     if state.answer is None or state.failure or state.age_without_rest(now) > max_age:
         return {}
-    groups = {title: _read_group(state.answer, paths) for title, paths in _PATHS.items()}
+    groups = {title: _read_group(state.answer, paths) for title, paths in _STAT_PATHS.items()}
     return {title: values for title, values in groups.items() if values}
 
 

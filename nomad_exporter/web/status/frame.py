@@ -15,7 +15,7 @@ from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import first_value, is_number_in
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.links import Links
-from nomad_exporter.web.status.times import time_text
+from nomad_exporter.web.status.words import time_text
 from nomad_exporter.web.templates import render_html
 
 DEFAULT_REFRESH = "15"

@@ -23,11 +23,10 @@ from nomad_exporter.problems.traits import Area
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.jobs import JobRow, ShownJob, count_check_results, job_row, list_numbers
-from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.pauses import shown_problems
 from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_with_problems
 from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
-from nomad_exporter.web.status.times import age_text
+from nomad_exporter.web.status.words import Names, age_text
 
 MAX_GROUPS = 100
 """How many task groups of a job get a row."""

@@ -16,11 +16,11 @@ from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.facts import MachineFacts, machine_facts
 from nomad_exporter.web.status.machines import Machine
 from nomad_exporter.web.status.matching import fold
-from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.pauses import shown_problems
 from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_with_problems
 from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
 from nomad_exporter.web.status.rows import MachineRow, machine_row
+from nomad_exporter.web.status.words import Names
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

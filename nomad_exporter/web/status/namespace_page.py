@@ -21,11 +21,11 @@ from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.headline import JUST_CHANGED, Headline, headline
 from nomad_exporter.web.status.jobs import JobRow, ShownJob, describe_jobs, find_jobs, job_row
-from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.overview import MAX_ROWS
 from nomad_exporter.web.status.pauses import shown_problems
 from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_of_worst
 from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
+from nomad_exporter.web.status.words import Names
 
 _SERVERS_DOWN = (*OUTAGES, Kind.SERVERS_CONFLICT)
 """The kinds that concern every job at once, although the last read of the jobs may still be fresh."""

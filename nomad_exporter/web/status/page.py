@@ -41,11 +41,11 @@ from nomad_exporter.web.status.lists import list_jobs, list_machines, respond_wi
 from nomad_exporter.web.status.machine_page import build_machine_page, machines_named
 from nomad_exporter.web.status.machines import find_machines, sortable_name
 from nomad_exporter.web.status.matching import MAX_SEARCH_LENGTH, fold, matching_jobs, matching_machines, split_words
-from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.namespace_page import build_namespace_page
 from nomad_exporter.web.status.overview import MAX_ROWS, build_overview
 from nomad_exporter.web.status.plain_text import render_job_text, render_namespace_text, render_text
 from nomad_exporter.web.status.recent_changes import recent_changes
+from nomad_exporter.web.status.words import Names
 from nomad_exporter.web.templates import accepts_html
 
 

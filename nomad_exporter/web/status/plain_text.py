@@ -12,8 +12,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, printable
 from nomad_exporter.http_server.http import Response
 from nomad_exporter.nomad.agent import RegionKey, unique_name
-from nomad_exporter.output.reports.lines import report_lines, to_plain_text
-from nomad_exporter.output.reports.report import worst_first
+from nomad_exporter.output.reports.report import report_lines, to_plain_text, worst_first
 from nomad_exporter.web.status.ended_problems import EndedList
 from nomad_exporter.web.status.facts import MachineFacts
 from nomad_exporter.web.status.job_page import JobPage

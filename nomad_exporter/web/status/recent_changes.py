@@ -11,8 +11,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_count, format_list, shorten
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.output.events.event import DatedEvent, Event
-from nomad_exporter.web.status.names import Names
-from nomad_exporter.web.status.times import Moment, moment
+from nomad_exporter.web.status.words import Moment, Names, moment
 
 MAX_CHANGES = 12
 """The maximum number of rows of rare events. Frequent events, such as those of jobs, get as many rows again."""

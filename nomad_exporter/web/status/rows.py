@@ -26,7 +26,7 @@ from nomad_exporter.problems.situation.statuses import MachineStatus
 from nomad_exporter.problems.situation.timeline import UNSEEN, Timeline
 from nomad_exporter.web.status.machines import Machine
 from nomad_exporter.web.status.strips import CLUSTER_LABELS, MACHINE_LABELS, Strip, build_strip
-from nomad_exporter.web.status.times import Moment, moment
+from nomad_exporter.web.status.words import Moment, moment
 
 _CLUSTER_TEXTS: Mapping[ClusterStatus, str] = {
     ClusterStatus.CONFLICTING: "servers disagree",

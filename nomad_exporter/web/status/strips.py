@@ -10,7 +10,7 @@ from itertools import groupby
 from nomad_exporter.agents.judge.tone import Tone, worst_tone
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.problems.situation.timeline import LEVELS, Timeline
-from nomad_exporter.web.status.times import duration_text
+from nomad_exporter.web.status.words import duration_text
 
 ToneLabels = tuple[str, ...]
 """A word for each tone, in the order of ``Tone``."""

@@ -10,9 +10,9 @@ from unittest.mock import patch
 
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check import polls, reports
+from nomad_exporter.cli.check.budget import Work
 from nomad_exporter.cli.check.collect import Collector
 from nomad_exporter.cli.check.result import format_json
-from nomad_exporter.cli.check.threads import Work
 from nomad_exporter.config.model import Config
 from nomad_sim.api.routes import NomadApi
 from tests.simulation.datacenter import Datacenter

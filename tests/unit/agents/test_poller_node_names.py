@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.agents.node_name import NAME_RETRY_SECONDS, NAME_SECONDS, with_node_name
+from nomad_exporter.agents.nomad_names import NAME_RETRY_SECONDS, NAME_SECONDS, with_node_name
 from nomad_exporter.agents.snapshot import NodeName, Reading
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Member, Role

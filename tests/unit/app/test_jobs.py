@@ -19,7 +19,7 @@ from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import SELF, Reply
-from nomad_exporter.regions.listing import Listing
+from nomad_exporter.regions.subject import Listing
 from tests.support.answers import AGENT
 from tests.support.job_server import JobServer, allocation
 from tests.support.pages import recorded

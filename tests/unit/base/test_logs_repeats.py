@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from nomad_exporter.base.logs import MAX_KEYS, QUIET_SECONDS, RepeatLimit
+from nomad_exporter.base.logs import MAX_LIMITED_EVENTS, QUIET_SECONDS, RepeatLimit
 
 
 def test_each_admitted_event_has_the_repeats_since_the_previous_one() -> None:
@@ -15,8 +15,8 @@ def test_each_admitted_event_has_the_repeats_since_the_previous_one() -> None:
 def test_events_beyond_the_maximum_share_one_limit() -> None:
     limit = RepeatLimit()
 
-    admitted = [key for key in range(10 * MAX_KEYS) if limit.admit(key, 0.0) is not None]
+    admitted = [key for key in range(10 * MAX_LIMITED_EVENTS) if limit.admit(key, 0.0) is not None]
 
-    assert admitted == list(range(MAX_KEYS + 1))
-    assert limit.admit("further", QUIET_SECONDS) == 9 * MAX_KEYS - 1
+    assert admitted == list(range(MAX_LIMITED_EVENTS + 1))
+    assert limit.admit("further", QUIET_SECONDS) == 9 * MAX_LIMITED_EVENTS - 1
     assert limit.admit(0, QUIET_SECONDS) == 0

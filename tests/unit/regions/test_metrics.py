@@ -10,8 +10,8 @@ from nomad_exporter.nodes.metrics import NODE_METRICS
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.regions.listing import Listing
 from nomad_exporter.regions.metrics import render_listing
+from nomad_exporter.regions.subject import Listing
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, region_store
 from tests.support.scraping import parse_page

@@ -26,7 +26,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF, Reply, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.regions.listing import AskedServer
+from nomad_exporter.regions.subject import AskedServer
 from nomad_exporter.schedule.timetable import PollOutcome
 from nomad_sim.api.routes import NomadApi
 from tests.support.clusters import bring_to_rest, calm_cluster, followers, pass_time, with_fewer_messages

@@ -22,7 +22,7 @@ from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.http_server.asgi import Message, request_response
 from nomad_exporter.http_server.http import TEXT, Request, text
 from nomad_exporter.nomad.sources import SOURCES
-from nomad_exporter.schedule.chores import Chore
+from nomad_exporter.schedule.workers import Chore
 from nomad_exporter.web import management
 from nomad_exporter.web.responder import responder
 from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES

@@ -10,7 +10,7 @@ The verdict is reached in these steps:
 2. ``group``: join the views that share a voter into a Raft group, and choose the view to believe.
 3. ``evidence``: judge each voter by gossip, by its own polls and by autopilot. ``lookup`` indexes the views for this.
    ``reach`` tells dead voters from those that only the exporter cannot reach.
-4. ``state``: sum up the group, with its voters (``count``), its ``leader``, and any conflict between its servers.
+4. ``state``: sum up the group, with its voters (``count``), its leader, and any conflict between its servers.
 5. ``server``: decide whether one server may be stopped. ``messages`` and ``remedies`` explain the decision.
 
 ``agent`` is the entry point for any agent. It passes clients on to ``client``.

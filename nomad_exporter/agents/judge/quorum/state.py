@@ -34,8 +34,13 @@ from nomad_exporter.agents.judge.quorum.group import (
     credible_views,
     other_views,
 )
-from nomad_exporter.agents.judge.quorum.leader import TermLeader, find_elected_leader, find_leader
-from nomad_exporter.agents.judge.quorum.lookup import ServerLookup, build_lookup
+from nomad_exporter.agents.judge.quorum.lookup import (
+    ServerLookup,
+    TermLeader,
+    build_lookup,
+    find_elected_leader,
+    find_leader,
+)
 from nomad_exporter.agents.judge.quorum.reach import find_unreachable, has_witness_since, is_leader_blocked
 from nomad_exporter.agents.judge.quorum.view import UnseenServer, View
 from nomad_exporter.agents.judge.thresholds import Thresholds

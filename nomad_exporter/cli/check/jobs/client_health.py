@@ -10,10 +10,9 @@ from functools import partial
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.app.open_files import raise_file_limit
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.cli.check.budget import plan_budget
+from nomad_exporter.cli.check.budget import plan_budget, run_until
 from nomad_exporter.cli.check.jobs.election import Asker
 from nomad_exporter.cli.check.polls import GRACE_SECONDS
-from nomad_exporter.cli.check.threads import run_until
 from nomad_exporter.discovery.client_search import read_clients
 from nomad_exporter.discovery.inventory import Clients
 from nomad_exporter.discovery.round import DiscoveryError

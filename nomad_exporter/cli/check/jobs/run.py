@@ -9,6 +9,7 @@ from functools import partial
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock, Instant, skewed
+from nomad_exporter.cli.check.budget import run_until
 from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.finder import RegionFinder
 from nomad_exporter.cli.check.jobs.proofs import Prover
@@ -16,7 +17,6 @@ from nomad_exporter.cli.check.jobs.reads import OUT_OF_TIME, JobReader, JobsRead
 from nomad_exporter.cli.check.jobs.regions import RegionAccess, is_server
 from nomad_exporter.cli.check.polls import GRACE_SECONDS
 from nomad_exporter.cli.check.selection import Selection
-from nomad_exporter.cli.check.threads import run_until
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap
 from nomad_exporter.jobs.judge.verdict import LASTING_KINDS

@@ -28,8 +28,7 @@ from nomad_exporter.nomad.bounded import SMALL_BODY_ENTRIES, BoundedDecoder, Too
 from nomad_exporter.nomad.decoding import ERRORS, TEXT_LIMIT
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.regions.headers import decode_index
-from nomad_exporter.regions.replay import REPLAYING, is_replaying
+from nomad_exporter.regions.headers import REPLAYING, decode_index, is_replaying
 
 JOBS_LIMIT = 20_000
 """The maximum number of jobs in a region, without runs. A longer list is rejected."""

@@ -8,8 +8,8 @@ from msgspec import structs
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.jobs.causes import PlacementReason
 from nomad_exporter.jobs.events import compare_jobs
-from nomad_exporter.jobs.judge.check_gaps import OMISSIONS
 from nomad_exporter.jobs.judge.one_job import judge_job
+from nomad_exporter.jobs.judge.region import OMISSIONS
 from nomad_exporter.jobs.read.check_results import (
     FailingCheck,
     GroupChecks,

@@ -12,7 +12,7 @@ from nomad_exporter.jobs.read.model import JobKey, Obstacle
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sources import HEALTH
-from nomad_exporter.regions.replay import REPLAYING
+from nomad_exporter.regions.headers import REPLAYING
 from tests.support.job_server import CORE, EVERYTHING, START, json_reply
 
 TIMEOUT = Failure(FailureReason.TIMEOUT, "no response")

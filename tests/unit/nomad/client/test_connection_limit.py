@@ -6,7 +6,7 @@ import pytest
 
 from nomad_exporter.nomad.client.connection_limit import MEMORY_SECONDS, RETRY_SECONDS, ConnectionLimit
 from nomad_exporter.nomad.client.errors import Dropped
-from nomad_exporter.nomad.client.network import MAX_CLIENTS, PERIOD_SECONDS, RetryBudget
+from nomad_exporter.nomad.client.network import MAX_RETRIED_CLIENTS, RETRY_PERIOD_SECONDS, RetryBudget
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT, HANDSHAKE_CUT_OFF
 
@@ -102,27 +102,27 @@ def test_dead_agent_behind_a_proxy_gets_one_round_of_retries_for_each_outage(tim
 
 def test_clients_that_die_together_get_their_retries_in_turn():
     budget = RetryBudget()
-    callers = [Caller(budget) for _ in range(MAX_CLIENTS + 1)]
+    callers = [Caller(budget) for _ in range(MAX_RETRIED_CLIENTS + 1)]
     for caller in callers:
         with pytest.raises(Dropped):
             caller.send()
 
-    assert [caller.now > 0 for caller in callers] == [True] * MAX_CLIENTS + [False]
+    assert [caller.now > 0 for caller in callers] == [True] * MAX_RETRIED_CLIENTS + [False]
     last = callers[-1]
-    last.pass_time(PERIOD_SECONDS)
+    last.pass_time(RETRY_PERIOD_SECONDS)
     assert last.send(Dropped, TOO_MANY) == TOO_MANY
 
 
 def test_retries_that_find_the_limit_do_not_use_up_the_budget():
     budget = RetryBudget()
 
-    for _ in range(MAX_CLIENTS + 1):
+    for _ in range(MAX_RETRIED_CLIENTS + 1):
         assert Caller(budget).send(Dropped, TOO_MANY) == TOO_MANY
 
 
 def test_client_beyond_the_budget_gets_one_half_handshake_for_each_outage():
     budget = RetryBudget()
-    for other in range(MAX_CLIENTS):
+    for other in range(MAX_RETRIED_CLIENTS):
         budget.take(other, 0.0)
     caller = Caller(budget)
     with pytest.raises(Dropped):

@@ -6,7 +6,7 @@ import pytest
 
 from nomad_exporter.base.certificates import Certificate
 from nomad_exporter.nomad.agent import Address, Agent
-from nomad_exporter.nomad.client.network import MAX_SHARE, MIN_AGE, Ages
+from nomad_exporter.nomad.client.network import MAX_HANDSHAKE_SHARE, MIN_AGE, Ages
 from nomad_exporter.nomad.models import Role
 
 ADDRESS = Address("https", "10.0.0.1", 4646)
@@ -41,7 +41,7 @@ def test_connections_of_a_large_fleet_take_a_limited_share(cost: float) -> None:
     ages, owners = ages_of(5000, cost)
     mean = sum(ages.find(agent, ()) for agent in AGENTS) / len(AGENTS)
 
-    assert len(owners) * cost / mean == pytest.approx(MAX_SHARE, rel=0.1)
+    assert len(owners) * cost / mean == pytest.approx(MAX_HANDSHAKE_SHARE, rel=0.1)
 
 
 def test_agents_that_were_removed_do_not_count() -> None:

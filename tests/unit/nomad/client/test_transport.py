@@ -401,7 +401,7 @@ def test_closed_new_connection_is_retried_in_search_of_a_limit(monkeypatch: pyte
 @pytest.mark.parametrize(("role", "outcome"), [("server", Reply(200, b"body")), ("client", CLOSED)])
 def test_only_clients_need_the_budget_for_retries(monkeypatch: pytest.MonkeyPatch, role: str, outcome) -> None:
     monkeypatch.setattr("nomad_exporter.nomad.client.connection_limit.RETRY_SECONDS", PATIENCE)
-    monkeypatch.setattr("nomad_exporter.nomad.client.network.MAX_CLIENTS", 0)
+    monkeypatch.setattr("nomad_exporter.nomad.client.network.MAX_RETRIED_CLIENTS", 0)
     with scripted(KeepAliveAgent([NOTHING], [COMPLETE])) as address:
         assert send_request(address, tls=Tls(server_name=f"{role}.global.nomad")) == outcome
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
-from nomad_exporter.agents.metrics.expiry import EXPIRY
+from nomad_exporter.agents.metrics.polls import EXPIRY
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.certificates import Certificate
 from nomad_exporter.nomad.client.tls import Certificates

@@ -6,7 +6,7 @@ import pytest
 
 from nomad_exporter.jobs.judge.clients import LONG_WAIT
 from nomad_exporter.jobs.read.client_symptoms import FAILURE_SECONDS, RETRY_SECONDS
-from nomad_exporter.nodes.judge.verdict import MEMORY_SECONDS
+from nomad_exporter.nodes.judge.verdict import LOST_DRIVER_SECONDS
 from nomad_exporter.nodes.read.node import Driver
 from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.problems.finders.nodes import GONE_DRIVER_SECONDS
@@ -241,7 +241,7 @@ def test_driver_that_has_gone_is_confirmed_soon_and_forgotten_after_a_day():
     [problem] = stack.look(1)
     assert (problem.is_confirmed, problem.details) == (True, "docker, which Nomad no longer detects.")
     assert str(problem.remedy).startswith(EXCLUDE)
-    assert stack.causes(MEMORY_SECONDS - GONE_DRIVER_SECONDS - 1) == GONE
+    assert stack.causes(LOST_DRIVER_SECONDS - GONE_DRIVER_SECONDS - 1) == GONE
     assert stack.causes(1) == {}
 
 

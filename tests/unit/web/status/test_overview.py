@@ -17,7 +17,7 @@ from nomad_exporter.problems.situation.situation import in_clusters, whole_situa
 from nomad_exporter.problems.situation.statuses import MachineStatus
 from nomad_exporter.web.status.overview import MAX_ROWS, Overview, build_overview
 from nomad_exporter.web.status.rows import ClusterRow, FailedPoll, MachineRow
-from nomad_exporter.web.status.times import Moment
+from nomad_exporter.web.status.words import Moment
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, health, record_of, recorded, site_of, store_of
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.agents.judge.quorum.evidence import Loss
-from nomad_exporter.agents.judge.quorum.leader import TermLeader
+from nomad_exporter.agents.judge.quorum.lookup import TermLeader
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason

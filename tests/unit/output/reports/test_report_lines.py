@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from nomad_exporter.output.reports.lines import remedy_lines, report_lines
 from nomad_exporter.output.reports.remedy import Remedy
-from nomad_exporter.output.reports.report import CheckState, Report, to_dict
+from nomad_exporter.output.reports.report import CheckState, Report, remedy_lines, report_lines, to_dict
 
 
 def failing(name: str, *, is_action: bool = False) -> Report:

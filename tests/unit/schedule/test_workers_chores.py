@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from nomad_exporter.schedule.chores import Chore
+from nomad_exporter.schedule.workers import Chore
 from tests.support.schedules import recorded_log
 from tests.support.waiting import PATIENCE, eventually
 
@@ -70,7 +70,7 @@ def test_reload_follows_a_failed_one() -> None:
 def test_only_an_unexpected_exception_is_logged(error, lines):
     reload = Reload(error)
     reload.released.set()
-    with recorded_log("nomad_exporter.schedule.chores") as records:
+    with recorded_log("nomad_exporter.schedule.workers") as records:
         Chore("reload", reload, ValueError).request().exception(PATIENCE)
 
     assert [(record.getMessage(), record.fields["during"], record.fields["error"]) for record in records] == lines

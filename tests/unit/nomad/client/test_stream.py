@@ -9,7 +9,7 @@ from contextlib import closing
 import pytest
 
 from nomad_exporter.nomad.agent import Tls
-from nomad_exporter.nomad.client.watchdog import WATCHDOG, Watchdog
+from nomad_exporter.nomad.client.stream import WATCHDOG, Watchdog
 from nomad_exporter.nomad.failures import FailureReason
 from tests.support.transports import send_request, tls_agent
 from tests.support.waiting import PATIENCE, eventually

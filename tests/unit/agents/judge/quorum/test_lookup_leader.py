@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.agents.judge.quorum.leader import TermLeader
+from nomad_exporter.agents.judge.quorum.lookup import TermLeader
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.nomad.models import Members
 from nomad_exporter.nomad.sources import SELF

@@ -8,8 +8,8 @@ from collections.abc import Sequence
 import bcrypt
 import pytest
 
+from nomad_exporter.http_server.guard import MAX_VERIFIED, Passwords
 from nomad_exporter.http_server.http import Request
-from nomad_exporter.http_server.passwords import MAX_VERIFIED, Passwords
 from tests.support.web_files import HASH, PASSWORD
 
 RIGHT, WRONG = PASSWORD.encode(), b"wrong"

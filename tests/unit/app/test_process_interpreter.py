@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.app import interpreter
-from nomad_exporter.app.interpreter import FullCollections
+from nomad_exporter.app import process
+from nomad_exporter.app.process import FullCollections
 
 
 @pytest.mark.parametrize(
@@ -20,8 +20,8 @@ from nomad_exporter.app.interpreter import FullCollections
 def test_all_objects_are_checked_only_after_growth(monkeypatch, blocks, starting_checks, collected_at):
     collections = []
     check = 0
-    monkeypatch.setattr(interpreter.sys, "getallocatedblocks", lambda: blocks[check])
-    monkeypatch.setattr(interpreter.gc, "collect", lambda: collections.append(blocks[check]))
+    monkeypatch.setattr(process.sys, "getallocatedblocks", lambda: blocks[check])
+    monkeypatch.setattr(process.gc, "collect", lambda: collections.append(blocks[check]))
     full_collections = FullCollections(is_starting=lambda: check < starting_checks)
 
     while check < len(blocks):
