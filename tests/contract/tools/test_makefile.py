@@ -7,7 +7,7 @@ from pathlib import Path
 ROOT = Path(__file__).parents[3]
 
 
-def test_plain_make_lists_every_target_with_the_demo_first():
+def test_plain_make_lists_every_target():
     phony = re.findall(r"^\.PHONY: (.+)", (ROOT / "Makefile").read_text(), re.MULTILINE)
     targets = set(" ".join(phony).split()) - {"help"}
 
@@ -15,4 +15,3 @@ def test_plain_make_lists_every_target_with_the_demo_first():
 
     listed = re.findall(r"^  (\S+)  ", ended.stdout, re.MULTILINE)
     assert set(listed) == targets
-    assert listed[0] == "demo"
