@@ -45,8 +45,8 @@ FOLLOWER = "2.0.5/healthy/s1-follower"
 JOBS_BY_FLEET = {300: 1000, 20_000: 10_000}
 """The jobs of the discovered fleets that have any, by the number of clients."""
 
-INTERFACE_LAYOUTS = (Layout(17), Layout(430))
-"""The clusters in which the responses and the commands are timed."""
+INTERFACE_LAYOUT = Layout(430)
+"""The cluster in which ``check jobs`` is timed."""
 
 BROKEN_JOBS = 1000
 """The size of the region in which no job finds a client."""
@@ -114,12 +114,9 @@ def _measure_discovered_fleet(size: int, build: Build) -> Rows:
 
 
 def measure_interfaces(repeats: int, others: Sequence[Path]) -> Table:
-    """Measure the responses and the commands in each of the ``INTERFACE_LAYOUTS``, also with the ``others``."""
-    table: dict[str, Sequence[Figures]] = {}
-    for layout in INTERFACE_LAYOUTS:
-        measure = partial(interfaces.measure, SERVER, CLIENT, layout, others)
-        table |= repeat_together(f"the interfaces with {layout}", measure, repeats)
-    return table
+    """Measure ``check jobs`` in the ``INTERFACE_LAYOUT``, also with the ``others``."""
+    measure = partial(interfaces.measure, SERVER, CLIENT, INTERFACE_LAYOUT, others)
+    return repeat_together(f"check jobs with {INTERFACE_LAYOUT}", measure, repeats)
 
 
 def measure_jobs(sizes: Sequence[int], repeats: int, others: Sequence[Path]) -> Table:
