@@ -99,18 +99,14 @@ def measure_discovered(sizes: Sequence[int], repeats: int, others: Sequence[Path
 
 
 def _measure_discovered_fleet(size: int, build: Build) -> Rows:
-    """Measure a fleet at rest. Then a few clients fail, or half of the clients of a huge fleet of this checkout."""
+    """Measure a fleet at rest. Unless the fleet is huge, a few clients then fail."""
     jobs = JOBS_BY_FLEET.get(size, 0)
     name = f"{size:,} with {jobs:,} jobs" if jobs else f"{size:,}"
     with discovered.running_setup(SERVER, CLIENT, size, JobsAPI(jobs, time.time()), build) as setup:
         at_rest = discovered.measure_cost(setup)
         if size < discovered.HUGE_FLEET:
             return {name: {**at_rest, **discovered.measure_delays(setup)}}
-        if build:
-            return {name: at_rest}
-        announce("  measuring the failure of half the fleet")
-        outage = {f"{size:,}, {stage}": figures for stage, figures in discovered.measure_outage(setup).items()}
-        return {name: at_rest, **outage}
+        return {name: at_rest}
 
 
 def measure_interfaces(repeats: int, others: Sequence[Path]) -> Table:

@@ -1,4 +1,4 @@
-"""What a discovered fleet with mutual TLS costs while Prometheus scrapes it, also when its clients fail.
+"""What a discovered fleet with mutual TLS costs while Prometheus scrapes it, and how soon failed clients show.
 
 The exporter has the default settings, and is scraped as often as the manual says. The region is busy, so the
 exporter fetches the whole list of nodes every time. The figures lack the reads of the room, which ``room_cost.py``
@@ -14,9 +14,8 @@ measures. They also lack the handshakes with clients whose connections are repla
 - ``nodes kB in 15 s``: what the server sends for the list of nodes
 - ``ready s``: the time from the exporter's start until it has polled every agent once
 - ``dead s``, ``frozen s``: the time until the last of ``FAILING_CLIENTS`` is not ready, in steps of ``CHECK_SECONDS``
-- ``all reported s``: the time until a scrape has a problem for each client or node that has failed
 
-The cost of a handshake, and so that of the start and of an outage, depends on the system's OpenSSL. The agents choose
+The cost of a handshake, and so that of the start, depends on the system's OpenSSL. The agents choose
 the group X25519. If the system offers P-384 first, each attempt to connect costs about 1 ms more. A limit of 20,000
 open files leaves 2,250 of 20,000 clients without an open connection, so they get a handshake for each poll.
 """
@@ -25,12 +24,10 @@ from __future__ import annotations
 
 import gzip
 import json
-import math
 import re
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from collections.abc import Set as AbstractSet
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -46,7 +43,7 @@ from nomad_exporter.drain.room.subject import MAX_CLIENTS
 from nomad_exporter.nomad.sizes import MIB
 from tests.support.exporter import Exporter, running
 from tools.bench import fleet
-from tools.bench.builds import Build, Figures, Rows, variables_of_build
+from tools.bench.builds import Build, Figures, variables_of_build
 from tools.bench.certificates import agent_context, exporter_settings, write_certificates
 from tools.bench.fleet import Fault, Fleet, on_core
 from tools.bench.jobs import JobsAPI
@@ -65,9 +62,6 @@ from tools.bench.polling import (
     timed_scrape,
 )
 from tools.bench.region import Region
-
-FAILURE_SECONDS = 210.0
-"""How long the cost of a mass failure is measured: one interval of health, and the time to report the last client."""
 
 FAILING_CLIENTS = 20
 """How many clients die, and how many freeze. Each is at another point of its interval."""
@@ -95,11 +89,10 @@ class Setup:
 
 
 class _Scrape(NamedTuple):
-    """A compressed response, how long it took, the monotonic time of its end, and the exporter's CPU time in it."""
+    """A compressed response, how long it took, and the exporter's CPU time in it."""
 
     body: bytes
     seconds: float
-    ended: float
     cpu_seconds: float
 
 
@@ -107,7 +100,7 @@ class _Scrape(NamedTuple):
 def running_setup(server: str, client: str, size: int, api: JobsAPI, build: Build) -> Iterator[Setup]:
     """Run a recorded server, recorded clients and an exporter, once that has polled all agents and read all jobs."""
     for number in range(size):
-        listed_node(number, is_down=False)  # Fill the cache now, so that the exporter does not wait for it.
+        listed_node(number)  # Fill the cache now, so that the exporter does not wait for it.
     with TemporaryDirectory() as name:
         folder = Path(name)
         write_certificates(folder)
@@ -143,24 +136,6 @@ def _has_judged_room(exporter: Exporter) -> bool:
 
 def measure_cost(setup: Setup) -> Figures:
     """Return the cost of the exporter while nothing fails."""
-    return {**_measure(setup, MEASURED_SECONDS), "ready s": setup.seconds_to_ready}
-
-
-def measure_outage(setup: Setup) -> Rows:
-    """Return the cost while half of the clients die at once, then hang, and then are listed as down."""
-    half = setup.size // 2
-    failed = {node_name(number).encode() for number in range(half)}
-    setup.clients.fail(Fault.DEAD, range(half))
-    dead = _measure(setup, FAILURE_SECONDS, failed, awaited=b'kind="client_silent"')
-    setup.clients.fail(Fault.FROZEN, range(half))
-    frozen = _measure(setup, MEASURED_SECONDS, failed)
-    setup.region.lose(half)
-    lost = _measure(setup, 2 * MEASURED_SECONDS, failed, awaited=b'kind="node_lost"')
-    return {"half dead": dead, "half frozen": frozen, "half lost": lost}
-
-
-def _measure(setup: Setup, seconds: float, failed: AbstractSet[bytes] = frozenset(), awaited: bytes = b"") -> Figures:
-    """Return the cost in the next ``seconds``, and when a scrape first has ``awaited`` for each ``failed`` client."""
     pid = setup.exporter.process.pid
     with _scraping(setup) as scrapes, ExitStack() as stack:
         probe_seconds = []
@@ -170,12 +145,11 @@ def _measure(setup: Setup, seconds: float, failed: AbstractSet[bytes] = frozense
         began = time.monotonic()
         cpu_before = cpu_seconds(pid)
         list_bytes_before = setup.region.list_bytes
-        time.sleep(seconds)
+        time.sleep(MEASURED_SECONDS)
         list_bytes = setup.region.list_bytes - list_bytes_before
     took = time.monotonic() - began
     used = cpu_seconds(pid) - cpu_before
     slowest_probe = {"probe max ms": 1000 * max(probe_seconds)} if probe_seconds else {}
-    delay = {"all reported s": _first_with(scrapes, awaited, len(failed)) - began} if awaited else {}
     page = gzip.decompress(scrapes[-1].body)
     return {
         "cores": used / took,
@@ -186,9 +160,9 @@ def _measure(setup: Setup, seconds: float, failed: AbstractSet[bytes] = frozense
         "scrape max s": max(scrape.seconds for scrape in scrapes),
         "series": page.count(b"\n") - page.count(b"\n#") - 1,
         **slowest_probe,
-        "healthy not ready": max(len(find_not_ready(gzip.decompress(scrape.body)) - failed) for scrape in scrapes),
+        "healthy not ready": max(len(find_not_ready(gzip.decompress(scrape.body))) for scrape in scrapes),
         "nodes kB in 15 s": list_bytes / 1000 * INTERVAL / took,
-        **delay,
+        "ready s": setup.seconds_to_ready,
     }
 
 
@@ -197,11 +171,6 @@ def _cpu_of_scrape(scrapes: Sequence[_Scrape], used: float, took: float) -> floa
     used_between = used - sum(scrape.cpu_seconds for scrape in scrapes)
     cores_between = used_between / (took - sum(scrape.seconds for scrape in scrapes))
     return median(scrape.cpu_seconds - cores_between * scrape.seconds for scrape in scrapes)
-
-
-def _first_with(scrapes: Iterable[_Scrape], text: bytes, number: int) -> float:
-    """Return the end of the first scrape that has a text so many times, or infinity if there is no such scrape."""
-    return next((scrape.ended for scrape in scrapes if gzip.decompress(scrape.body).count(text) >= number), math.inf)
 
 
 def measure_delays(setup: Setup) -> Figures:
@@ -234,7 +203,7 @@ def _scraping(setup: Setup) -> Iterator[list[_Scrape]]:
         while not is_over.wait(pause):
             cpu_before = cpu_seconds(pid)
             body, seconds = timed_scrape(setup.exporter.url)
-            scrapes.append(_Scrape(body, seconds, time.monotonic(), cpu_seconds(pid) - cpu_before))
+            scrapes.append(_Scrape(body, seconds, cpu_seconds(pid) - cpu_before))
             pause = max(0.0, interval - seconds)
 
     with in_background(scrape):

@@ -42,7 +42,7 @@ _START_SPREAD_SECONDS = 90 * 86400
 """The clients were started at random times within this span after ``_FIRST_START``."""
 
 _LAST_REGISTRATION = 1_000_000
-"""A Raft index. The nodes go down after it, so that no node passes for the replacement of another."""
+"""The Raft index by which all nodes have registered."""
 
 _NANOSECONDS = 10**9
 
@@ -65,7 +65,7 @@ def node_host(number: int) -> str:
 
 
 @cache
-def listed_node(number: int, *, is_down: bool) -> bytes:
+def listed_node(number: int) -> bytes:
     """Return the client with this number as an item of ``GET /v1/nodes``."""
     rng = random.Random(number)  # noqa: S311  # Made-up data, not a secret.
     started = _FIRST_START + rng.randrange(_START_SPREAD_SECONDS)
@@ -80,12 +80,12 @@ def listed_node(number: int, *, is_down: bool) -> bytes:
         "HostVolumes": {},
         "ID": node_id(number),
         "LastDrain": None,
-        "ModifyIndex": (_LAST_REGISTRATION + number if is_down else create_index) + rng.randint(1, 20),
+        "ModifyIndex": create_index + rng.randint(1, 20),
         "Name": node_name(number),
         "NodeClass": "",
         "NodePool": "default",
         "SchedulingEligibility": "eligible",
-        "Status": "down" if is_down else "ready",
+        "Status": "ready",
         "StatusDescription": "",
         "Version": "2.0.5",
     }
@@ -96,16 +96,9 @@ def listed_node(number: int, *, is_down: bool) -> bytes:
 def ready_node(number: int) -> bytes:
     """Return the body of ``GET /v1/node/ID`` for a ready client. What the list lacks is from a recorded client."""
     node = json.loads(read_nodes("workloads/leader/node-c4.json").body)
-    node |= json.loads(listed_node(number, is_down=False))
+    node |= json.loads(listed_node(number))
     node["NodeResources"]["Memory"]["MemoryMB"] = _MEMORY_MB
     return json.dumps(node, separators=(",", ":")).encode()
-
-
-def lost_node(number: int, lost_at: float) -> bytes:
-    """Return the body of ``GET /v1/node/ID`` for a client that has missed its heartbeat, without the skipped fields."""
-    event = {"Message": "Node heartbeat missed", "Timestamp": datetime.fromtimestamp(lost_at, UTC).isoformat()}
-    node = {"Events": [event], "HTTPAddr": node_host(number), "Status": "down", "StatusUpdatedAt": int(lost_at)}
-    return json.dumps(node).encode()
 
 
 def _driver(attributes: Mapping[str, str], started: int, rng: random.Random) -> dict[str, Any]:

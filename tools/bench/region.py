@@ -13,7 +13,7 @@ from urllib.parse import parse_qsl
 from tests.support.recordings import situation
 from tools.bench.jobs import JobsAPI
 from tools.bench.jobs_server import ABOUT_JOBS, JobsServer
-from tools.bench.nodes import listed_node, lost_node, node_id, ready_node
+from tools.bench.nodes import listed_node, node_id, ready_node
 from tools.bench.server import GZIP_LEVEL, format_response
 
 FIRST_INDEX = 2_000_000
@@ -47,7 +47,6 @@ class Region(JobsServer):
         self._has_jobs = api.size > 0
         self._started = time.monotonic()
         self._numbers = {f"/v1/node/{node_id(number)}": number for number in range(size)}
-        self._lost_nodes: dict[str, bytes] = {}
         self._bodies = {path: answer.body for path, answer in situation(recording).answers.items()}
         own = json.loads(self._bodies["/v1/agent/self"])
         # The nodes have the advertised port. The RPC ports are such that the server is found at its real one.
@@ -67,11 +66,6 @@ class Region(JobsServer):
         self._bodies["/v1/status/leader?stale"] = json.dumps(address).encode()
         self._bodies["/v1/agent/members"] = json.dumps({"Members": [member]}).encode()
 
-    def lose(self, number: int) -> None:
-        """List the first so many nodes as down from now on."""
-        now = time.time()
-        self._lost_nodes = {f"/v1/node/{node_id(each)}": lost_node(each, now) for each in range(number)}
-
     def respond(self, target: str, *, accepts_gzip: bool) -> bytes:
         """Return the whole response to ``GET target``."""
         path, _, query = target.partition("?")
@@ -84,7 +78,7 @@ class Region(JobsServer):
         if path in _EMPTY_LISTS:
             return format_response(b"[]", {"X-Nomad-Index": "1"})
         if path in self._numbers:
-            return format_response(self._lost_nodes.get(path) or ready_node(self._numbers[path]), {})
+            return format_response(ready_node(self._numbers[path]), {})
         if path == "/v1/operator/scheduler/configuration":
             return format_response(_SCHEDULER, {})
         if path != "/v1/nodes":
@@ -106,13 +100,13 @@ class Region(JobsServer):
             headers["X-Nomad-NextToken"] = str(end)
         if accepts_gzip:
             headers["Content-Encoding"] = "gzip"
-        return format_response(_page(range(start, end), len(self._lost_nodes), accepts_gzip), headers)
+        return format_response(_page(range(start, end), accepts_gzip), headers)
 
 
 # Cached, because this server shares its core with the fleet and the probes. Compression would delay both.
 @lru_cache(maxsize=100)
-def _page(numbers: range, lost: int, is_compressed: bool) -> bytes:
-    body = b"[%b]" % b",".join(listed_node(number, is_down=number < lost) for number in numbers)
+def _page(numbers: range, is_compressed: bool) -> bytes:
+    body = b"[%b]" % b",".join(listed_node(number) for number in numbers)
     if is_compressed:
         return gzip.compress(body, GZIP_LEVEL)
     return body
