@@ -6,13 +6,11 @@ Run it on an idle machine with two cores or more. What needs Prometheus is left 
 from __future__ import annotations
 
 import argparse
-import json
 import shutil
 import tempfile
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -52,8 +50,6 @@ BROKEN_JOBS = 1000
 """The size of the region in which no job finds a client."""
 
 ROOM_LAYOUTS = (Layout(10), Layout(100), Layout(100, is_nearly_full=True), Layout(100, count=1))
-
-RULE_FILES = "*.rules.yml"
 
 Table = Mapping[str, Sequence[Figures]]
 """The figures of each repeat, by what was measured."""
@@ -146,15 +142,10 @@ def measure_room(repeats: int) -> Table:
     return table
 
 
-def measure_rules(size: int, repeats: int, other: Path | None, program: str, dearest: int) -> Table:
-    """Measure the rules about ``size`` clients in each layout, and also the rules in the folder ``other``.
-
-    For each layout, print the ``dearest`` of this checkout's rules, by the samples that they read.
-    """
-    group_sets: dict[Build, Sequence[rules.Group]] = {None: rules.load_groups()}
-    if other:
-        group_sets[other] = rules.load_groups(sorted(other.glob(RULE_FILES)))
-    expressions = [rule["expr"] for groups in group_sets.values() for group in groups for rule in group["rules"]]
+def measure_rules(size: int, repeats: int, program: str) -> Table:
+    """Measure the rules about ``size`` clients in each layout."""
+    groups = rules.load_groups()
+    expressions = [rule["expr"] for group in groups for rule in group["rules"]]
     announce(f"scraping exporters of {size:,} clients for the rules")
     central, on_clients = rule_series.scrape_exporters(size)
     layouts = {
@@ -166,31 +157,16 @@ def measure_rules(size: int, repeats: int, other: Path | None, program: str, dea
     table: dict[str, Sequence[Figures]] = {}
     for name, scraped in layouts.items():
         announce(f"filling Prometheus for the layout: {name}")
-        with ExitStack() as stack:
-            histories = {}
-            for build, groups in group_sets.items():
-                histories[build] = rule_cost.History(stack.enter_context(rule_cost.running(program)), groups)
-                histories[build].fill(scraped)
-            measure = partial(_measure_layout, name, histories)
-            with_other = partial(in_turn, measure, [other] if other else [], ["samples/min"])
-            table |= repeat_together("the rules", with_other, repeats)
-            if dearest:
-                _print_dearest(name, histories[None].measure(), dearest)
+        with rule_cost.running(program) as prometheus:
+            history = rule_cost.History(prometheus, groups)
+            history.fill(scraped)
+            table |= repeat_together("the rules", partial(_measure_layout, name, history), repeats)
     return table
 
 
-def _measure_layout(name: str, histories: Mapping[Build, rule_cost.History], build: Build) -> Rows:
-    reference_seconds = histories[build].measure_reference()
-    return {name: rule_cost.add_up(histories[build].measure(), reference_seconds)}
-
-
-def _print_dearest(layout: str, costs: Sequence[rule_cost.Cost], count: int) -> None:
-    by_samples = sorted(costs, key=lambda cost: cost.per_minute()["samples/min"], reverse=True)
-    table = {}
-    for rank, cost in enumerate(by_samples[:count], start=1):
-        name = cost.rule.get("record") or cost.rule["alert"]
-        table[f"{rank}. {name} in {cost.group['name']}"] = [cost.per_minute()]
-    print(to_markdown(f"Dearest rules, {layout}", table), end="\n\n", flush=True)
+def _measure_layout(name: str, history: rule_cost.History) -> Rows:
+    reference_seconds = history.measure_reference()
+    return {name: rule_cost.add_up(history.measure(), reference_seconds)}
 
 
 def repeat_together(subject: str, measure: Callable[[], Rows], repeats: int) -> Table:
@@ -264,12 +240,6 @@ def _build(text: str) -> Path:
     return Path(text).resolve()
 
 
-def _folder_with(pattern: str, text: str) -> Path:
-    if not any(Path(text).glob(pattern)):
-        raise argparse.ArgumentTypeError(f"must be a folder that contains {pattern} (got {text})")
-    return Path(text).resolve()
-
-
 def _measure_agent_tables(arguments: argparse.Namespace) -> TitledTables:
     yield "One agent", measure_agents(arguments.repeats, arguments.other)
 
@@ -305,10 +275,7 @@ def _measure_room_tables(arguments: argparse.Namespace) -> TitledTables:
 def _measure_rule_tables(arguments: argparse.Namespace) -> TitledTables:
     for program in filter(_has, arguments.prometheus):
         title = f"Rules on Prometheus {rule_cost.major_version(program)}"
-        table = measure_rules(
-            arguments.rule_clients, arguments.repeats, arguments.other_rules, program, arguments.dearest_rules
-        )
-        yield title, table
+        yield title, measure_rules(arguments.rule_clients, arguments.repeats, program)
 
 
 _PARTS: Mapping[str, Callable[[argparse.Namespace], TitledTables]] = {
@@ -338,7 +305,6 @@ def main() -> None:
         "--allocations", type=int, nargs="+", default=[1000, 10000], help="numbers of allocations with service checks"
     )
     parser.add_argument("--rule-clients", type=int, default=1000, help="size of the fleet for the table about rules")
-    parser.add_argument("--dearest-rules", type=int, default=0, help="number of rules to list for each layout")
     parser.add_argument(
         "--prometheus",
         nargs="+",
@@ -349,24 +315,14 @@ def main() -> None:
     parser.add_argument(
         "--other", type=_build, nargs="+", default=[], help="folders with other builds of the package nomad_exporter"
     )
-    parser.add_argument(
-        "--other-rules",
-        type=partial(_folder_with, RULE_FILES),
-        help=f"folder with other rule files, named {RULE_FILES}",
-    )
-    parser.add_argument("--json", type=Path, help="file for the figures of each repeat")
     parser.add_argument("--write", type=Path, help="page whose tables are replaced")
     arguments = parser.parse_args()
-    tables: dict[str, Table] = {}
     for part in arguments.only:
         for title, table in _PARTS[part](arguments):
-            tables[title] = table
             text = to_markdown(title, table)
             print(text, end="\n\n", flush=True)
             if arguments.write:
                 arguments.write.write_text(replace_table(arguments.write.read_text(), text))
-    if arguments.json:
-        arguments.json.write_text(json.dumps(tables, indent=1))
 
 
 if __name__ == "__main__":

@@ -88,7 +88,6 @@ class Cost(NamedTuple):
     """What one evaluation of a rule costs."""
 
     group: Group
-    rule: Rule
     samples: int
     cpu_seconds: float
     recorded_series: int
@@ -226,7 +225,7 @@ class History:
         if "record" in rule and _label_sets(self._as_recorded(rule, response)) != recorded:
             raise RuntimeError(f"the record {rule['record']} must have the same series in every evaluation")
         samples = response["stats"]["samples"]["totalQueryableSamples"]
-        return Cost(group, rule, samples, seconds, len(recorded))
+        return Cost(group, samples, seconds, len(recorded))
 
 
 def _label_sets(all_series: Sequence[Series]) -> set[frozenset[tuple[str, str]]]:
