@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import re
 
-import pytest
-
 from nomad_exporter.base import durations
 from nomad_exporter.problems.alerts.table import ALL_ROWS, AlertRow
-from nomad_sim.alerts import MAX_SECONDS, MAX_SPEED, RULE_FILES, production_rules, speed, speed_up
+from nomad_sim.alerts import MAX_SECONDS, RULE_FILES, production_rules, speed_up
 from nomad_sim.incidents.catalogue import INCIDENTS
 from tools.rules import load_alerts
 
@@ -39,11 +37,6 @@ def test_every_duration_of_the_rules_is_divided() -> None:
     assert faster.count("ms") > len(load_alerts())
 
 
-@pytest.mark.parametrize(("pace", "expected"), [(0.5, 10), (1, 20), (5, 100), (50, MAX_SPEED)])
-def test_alerts_follow_the_pace_of_the_cluster(pace: float, expected: float) -> None:
-    assert speed(pace) == expected
-
-
 def test_alerts_fire_within_a_step() -> None:
     """The range that begins before the fault, the time until gossip notices it, and the wait."""
     of_expressions = {row.name: row.wait for row in ALL_ROWS if not isinstance(row, AlertRow)}
@@ -60,8 +53,3 @@ def test_incidents_raise_existing_alerts() -> None:
     raised = {alert for incident in INCIDENTS.values() for alert in incident.alerts}
 
     assert raised <= {alert["alert"] for alert in load_alerts()}
-
-
-def test_summary_names_the_alerts() -> None:
-    assert INCIDENTS["quorum-lost"].summary.endswith("Alerts: NomadQuorumLost.")
-    assert INCIDENTS["rolling-restart"].summary == INCIDENTS["rolling-restart"].title

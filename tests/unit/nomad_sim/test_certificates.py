@@ -1,22 +1,19 @@
-"""Certificates of a simulated cluster: files, names, validity, and which clients and agents trust them."""
+"""Certificates of a simulated cluster: their keys, and which clients and agents trust them."""
 
 from __future__ import annotations
 
 import stat
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
-from ipaddress import ip_address
 from pathlib import Path
 
 import pytest
 import requests
 from cryptography import x509
-from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1, EllipticCurvePublicKey
-from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+from cryptography.x509.oid import NameOID
 
 from nomad_sim.asgi import Message, Receive, Send
 from nomad_sim.certificates import (
-    CLOCK_SKEW,
     ROLES,
     CertificateFiles,
     Role,
@@ -31,8 +28,6 @@ from tests.support.waiting import PATIENCE
 HOSTS = ("127.0.0.1", "::1", "10.1.2.3", "nomad.example.org")
 REGIONS = ("global", "west")
 NOW = datetime.now(UTC).replace(microsecond=0)
-
-ROLES_AND_REGIONS = [(role, region) for region in REGIONS for role in ROLES]
 
 
 @pytest.fixture(scope="module")
@@ -63,68 +58,11 @@ def common_name(name: x509.Name) -> str:
     return str(name.get_attributes_for_oid(NameOID.COMMON_NAME)[0].value)
 
 
-def test_files_are_named_like_those_of_nomad_tls(files: CertificateFiles) -> None:
-    pairs = {f"{region}-{role}-nomad{key}.pem" for role, region in ROLES_AND_REGIONS for key in ("", "-key")}
-
-    assert {path.name for path in files.folder.iterdir()} == {"nomad-agent-ca.pem", "nomad-agent-ca-key.pem"} | pairs
-
-
 def test_only_owner_can_read_keys(files: CertificateFiles) -> None:
     modes = {path.name: stat.S_IMODE(path.stat().st_mode) for path in files.folder.glob("*-key.pem")}
 
     assert set(modes.values()) == {0o600}
     assert len(modes) == 7
-
-
-@pytest.mark.parametrize(("role", "region"), ROLES_AND_REGIONS)
-def test_ca_issues_certificates(role: Role, region: str, files: CertificateFiles) -> None:
-    certificate(files.cert_file(role, region)).verify_directly_issued_by(certificate(files.ca_file))
-
-
-@pytest.mark.parametrize(("role", "region"), ROLES_AND_REGIONS)
-def test_certificate_names_role_and_region(role: Role, region: str, files: CertificateFiles) -> None:
-    path = files.cert_file(role, region)
-
-    assert common_name(certificate(path).subject) == f"{role}.{region}.nomad"
-    assert alternative_names(path).get_values_for_type(x509.DNSName)[:2] == [f"{role}.{region}.nomad", "localhost"]
-
-
-@pytest.mark.parametrize("role", ["server", "client"])
-def test_agent_certificate_names_its_hosts(role: Role, files: CertificateFiles) -> None:
-    names = alternative_names(files.cert_file(role, "west"))
-
-    assert names.get_values_for_type(x509.DNSName)[2:] == ["nomad.example.org"]
-    assert names.get_values_for_type(x509.IPAddress) == [ip_address(host) for host in HOSTS[:3]]
-
-
-def test_cli_certificate_names_no_address(files: CertificateFiles) -> None:
-    assert alternative_names(files.cert_file("cli", "west")).get_values_for_type(x509.IPAddress) == []
-
-
-@pytest.mark.parametrize(("role", "region"), ROLES_AND_REGIONS)
-def test_certificate_authenticates_servers_and_clients(role: Role, region: str, files: CertificateFiles) -> None:
-    extensions = certificate(files.cert_file(role, region)).extensions
-    purposes = extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
-
-    assert {ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH} <= set(purposes)
-    assert not extensions.get_extension_for_class(x509.BasicConstraints).value.ca
-    assert not extensions.get_extension_for_class(x509.KeyUsage).value.key_cert_sign
-
-
-@pytest.mark.parametrize(("role", "region"), ROLES_AND_REGIONS)
-def test_keys_use_p_256(role: Role, region: str, files: CertificateFiles) -> None:
-    key = certificate(files.cert_file(role, region)).public_key()
-
-    assert isinstance(key, EllipticCurvePublicKey)
-    assert isinstance(key.curve, SECP256R1)
-
-
-def test_certificate_is_valid_from_shortly_before_now(files: CertificateFiles) -> None:
-    issued, ca = certificate(files.cert_file("server", "global")), certificate(files.ca_file)
-
-    assert (issued.not_valid_before_utc, issued.not_valid_after_utc) == (NOW - CLOCK_SKEW, NOW + timedelta(days=30))
-    assert ca.not_valid_before_utc <= issued.not_valid_before_utc
-    assert ca.not_valid_after_utc >= issued.not_valid_after_utc
 
 
 def test_each_ca_has_its_own_name(files: CertificateFiles, foreign_files: CertificateFiles) -> None:

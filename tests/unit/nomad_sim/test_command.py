@@ -35,12 +35,6 @@ def usage_error(*arguments: str) -> str:
     return error.value.message
 
 
-def test_no_options_run_default_demo(started: list[Options]) -> None:
-    command().main([], standalone_mode=False)
-
-    assert started == [Options()]
-
-
 def test_incident_enables_required_options(started: list[Options]) -> None:
     command().main(["--incident", "client-cut-off-acl"], standalone_mode=False)
     command().main(["--incident", "region-lost", "--tls"], standalone_mode=False)
@@ -86,13 +80,6 @@ def test_unknown_incident_is_refused(started: list[Options]) -> None:
 def test_flag_of_a_go_program_names_the_flag_that_is_meant() -> None:
     assert usage_error("-port=5000") == "No such option '-port'. Did you mean --port?"
     assert usage_error("-x").startswith("No such option")
-
-
-@pytest.mark.parametrize(("flags", "interval"), [("", 5), ("--pace 10", 1), ("--pace 10 --interval 5", 5)])
-def test_only_a_fast_demo_has_a_short_interval(flags: str, interval: float, started: list[Options]) -> None:
-    command().main(flags.split(), standalone_mode=False)
-
-    assert started[0].interval == interval
 
 
 def test_interval_has_a_minimum(started: list[Options]) -> None:

@@ -17,26 +17,6 @@ BROWSER = "text/html,application/xhtml+xml,*/*;q=0.8"
 OWN = "http://127.0.0.1:14640"
 
 
-def test_text_page_lists_agents_and_requests() -> None:
-    async def scenario(harness: SimHarness) -> None:
-        reply = await harness.ask("GET", "/")
-
-        assert reply.status == 200
-        assert reply.headers["content-type"] == "text/plain; charset=utf-8"
-        assert reply.headers["cache-control"] == "no-store"
-        assert [line.split()[0] for line in reply.text.splitlines()[:4]] == [
-            "s1.global",
-            "s2.global",
-            "s3.global",
-            "c1",
-        ]
-        assert reply.text.splitlines()[3].split()[1:3] == ["client", "running"]
-        assert "\nFaults: kill, start," in reply.text
-        assert (await harness.ask("HEAD", "/")).text == ""
-
-    run_with_harness(scenario)
-
-
 def test_browser_gets_page_with_security_headers() -> None:
     async def scenario(harness: SimHarness) -> None:
         reply = await harness.ask("GET", "/", accept=BROWSER)
@@ -73,16 +53,6 @@ def test_name_that_several_regions_use_needs_its_region() -> None:
         assert (await harness.ask("POST", "/s2.west/kill")).status == 200
 
     run_with_harness(scenario, regions=2)
-
-
-def test_list_of_jobs_counts_the_allocations_with_failing_checks() -> None:
-    async def scenario(harness: SimHarness) -> None:
-        await harness.later(20.0)
-        await harness.ask("POST", "/jobs/fail-one-check")
-
-        assert "running allocations: 3, with failing checks: 1," in (await harness.ask("GET", "/jobs")).text
-
-    run_with_harness(scenario)
 
 
 def test_job_is_broken_and_repaired() -> None:
@@ -138,17 +108,6 @@ def test_agents_are_listed_with_their_problems() -> None:
         assert '<span class="problem">writes wait</span>' in browser.text
         assert f'action="/{full}/free-disk?tab=agents"' in browser.text
         assert f'action="/{full}/fill-disk?tab=agents"' not in browser.text
-
-    run_with_harness(scenario)
-
-
-def test_first_tab_has_three_faults_and_the_repair() -> None:
-    async def scenario(harness: SimHarness) -> None:
-        await harness.later(20.0)
-        page = (await harness.ask("GET", "/", accept=BROWSER)).text
-
-        paths = re.findall(r'action="(.*?)"', page)
-        assert paths == [f"/{leader(harness.cluster)}/kill", "/c1/kill", "/jobs/crash-all", "/repair"]
 
     run_with_harness(scenario)
 

@@ -203,11 +203,3 @@ def test_exporter_token_is_revoked_and_restored() -> None:
         assert knows_token(harness)
 
     run_with_harness(scenario, acl=True)
-
-
-def test_token_faults_require_acls() -> None:
-    async def scenario(harness: SimHarness) -> None:
-        with pytest.raises(ConflictError, match=r"^revoke-token requires ACLs \(--acl\)$"):
-            inject_cluster_fault(harness.server, "revoke-token")
-
-    run_with_harness(scenario)

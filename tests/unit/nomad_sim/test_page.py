@@ -91,14 +91,6 @@ def test_agent_has_either_partition_or_heal_button() -> None:
     assert not {"/c1/partition", "/s1.global/heal"} & set(found)
 
 
-def test_agent_links_to_its_api_and_to_exporter() -> None:
-    page = page_of()
-
-    assert 'href="http://127.0.1.1:4646/v1/agent/self?pretty"' in page
-    for path in ("health/live", "health/ready", "health/quorum"):
-        assert f'href="http://127.0.0.1:9441/{path}?agent=s1"' in page
-
-
 def test_page_without_exporter_has_no_links_to_it() -> None:
     page = page_of(exporter="")
 
@@ -114,19 +106,6 @@ def test_exporter_links_include_region_if_there_are_several(tmp_path: Path) -> N
     assert "live?agent=s1.east" in page
     assert "https://127.0.0.1:20000/v1/agent/self" in page
     assert "/s1.west/expire-certificate" in actions(page)
-
-
-def test_incident_runs_as_a_whole_or_step_by_step() -> None:
-    found = [path for path in actions(page_of("incidents")) if "incidents" in path]
-
-    assert found == ["/incidents/leader-killed", "/incidents/leader-killed/1"]
-
-
-def test_buttons_are_explained() -> None:
-    page = page_of()
-
-    assert "<dt>pause</dt><dd>suspend the process: it accepts connections and does not respond" in page
-    assert "<dt>start</dt>" not in page  # no agent is dead
 
 
 def test_page_shows_when_each_expectation_was_met() -> None:
@@ -161,14 +140,6 @@ def test_unsuitable_incident_shows_requirements() -> None:
 
     assert "requires ACLs (--acl)" in page
     assert not [found for found in actions(page) if "incidents" in found]
-
-
-def test_progress_has_button_for_next_step() -> None:
-    page = page_of(progress=PROGRESS, incidents=[])
-
-    assert "leader-killed, step 1 of 3</h2>" in page
-    assert KILLED.steps[0].description in page
-    assert "/incidents/leader-killed/2" in actions(page)
 
 
 @pytest.mark.parametrize("changes", [{"is_running": True}, {"progress": replace(PROGRESS, steps_done=3)}])

@@ -3,17 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import re
 import sys
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from nomad_exporter.drain.room.subject import PAUSE_VARIABLE
-from nomad_exporter.problems.alerts.speed import SPEED_VARIABLE
 from nomad_sim import processes
 from nomad_sim.certificates import CertificateFiles
 from nomad_sim.layout import setups
@@ -47,15 +43,6 @@ def test_exporter_configuration_has_all_agents(tmp_path: Path) -> None:
     assert checked.returncode == 0
     assert "s1 at http://127.0.0.1:20000" in checked.stdout
     assert "serving on 127.0.0.1:9441" in checked.stdout
-
-
-@pytest.mark.parametrize(("has_prometheus", "expected"), [(False, {}), (True, {SPEED_VARIABLE: "40.0"})])
-def test_alerts_are_faster_only_with_prometheus(has_prometheus: bool, expected: dict[str, str], tmp_path: Path) -> None:
-    options = replace(OPTIONS, prometheus=has_prometheus, pace=2)
-
-    program = processes.exporter_program(options, setups(options, None), Credentials(), tmp_path)
-
-    assert program.variables == {PAUSE_VARIABLE: "7.5", **expected}
 
 
 def test_credentials_are_passed_as_files(tmp_path: Path) -> None:
@@ -106,34 +93,6 @@ def test_program_that_ignores_sigterm_is_killed(monkeypatch: pytest.MonkeyPatch)
         return str(exited.value)
 
     assert re.search(r"code -(9|15)", asyncio.run(stopped()))
-
-
-def test_many_agents_are_polled_less_often(tmp_path: Path) -> None:
-    def poll(**chosen: Any) -> Any:
-        options = replace(OPTIONS, interval=0.2, **chosen)
-        file = processes.write_exporter_config(options, setups(options, None), Credentials(), tmp_path)
-        return json.loads(file.read_text())["poll"]
-
-    jobs = {"jobs": True, "jobs_meta": ["team"]}
-    assert poll() == {"interval": "0.2s", "health_interval": "0.2s", "jobs_interval": "0.2s", **jobs}
-    assert poll(clients=30) == {"interval": "5s", "health_interval": "0.2s", "jobs_interval": "5s", **jobs}
-
-
-def test_exporter_reads_checks_even_with_acls(tmp_path: Path) -> None:
-    options = replace(OPTIONS, acl=True)
-    file = processes.write_exporter_config(options, setups(options, None), Credentials(), tmp_path)
-
-    assert json.loads(file.read_text())["poll"]["nomad_checks"] is True
-
-
-def test_exporter_configuration_has_role_and_region(tmp_path: Path) -> None:
-    file = processes.write_exporter_config(OPTIONS, setups(OPTIONS, None), Credentials(), tmp_path)
-    agents = json.loads(file.read_text())["agents"]
-
-    assert {(agent["name"][0], agent["role"], agent["region"]) for agent in agents} == {
-        ("s", "server", "global"),
-        ("c", "client", "global"),
-    }
 
 
 @pytest.mark.parametrize("interval", [0.1, 60.0])

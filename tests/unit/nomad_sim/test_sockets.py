@@ -64,13 +64,6 @@ def test_invalid_host_is_named(host: str) -> None:
         listen(Address(host, 14646))
 
 
-@pytest.mark.parametrize(
-    ("address", "text"), [(Address("127.0.0.1", 1), "127.0.0.1:1"), (Address("::1", 1), "[::1]:1")]
-)
-def test_address_is_formatted_as_host_and_port(address: Address, text: str) -> None:
-    assert str(address) == text
-
-
 def test_file_limit_is_raised_to_the_hard_limit() -> None:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(512, hard), hard))

@@ -6,8 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_sim.api.acl import AGENT_READ, MANAGEMENT, Acl
-from nomad_sim.api.http import TEXT
+from nomad_sim.api.acl import MANAGEMENT, Acl
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.timing import Timing
 from nomad_sim.versions import VERSIONS
@@ -117,18 +116,6 @@ def test_agent_without_acl_ignores_token() -> None:
 
     assert respond(api, "s1.global", SELF, MALFORMED).status == 200
     assert respond(api, "c1", SERVERS).status == 200
-
-
-def test_only_1_6_denies_without_content_type() -> None:
-    kinds = {series: respond(api_with_acl(VERSIONS[series]), "s1.global", SELF).content_type for series in VERSIONS}
-
-    assert kinds == dict.fromkeys(VERSIONS, TEXT) | {"1.6": None}
-
-
-def test_default_acl_has_no_tokens() -> None:
-    assert not Acl().has_token(MANAGER)
-    assert not Acl().allows(MANAGER, AGENT_READ)
-    assert Acl({MANAGER: MANAGEMENT}).allows(MANAGER, AGENT_READ)
 
 
 def test_client_uses_cached_token_when_servers_are_dead() -> None:

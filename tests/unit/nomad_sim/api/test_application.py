@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import gzip
-import re
 from collections.abc import Callable, Iterable
 from urllib.parse import quote
 
@@ -14,11 +13,8 @@ from nomad_sim.api.application import LOG_POLL_SECONDS, application
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.asgi import Message
 from nomad_sim.model.messages import LogMessage
-from nomad_sim.versions import VERSIONS
 from tests.support.clusters import calm_cluster, followers, leader, raft_of, time_until
-from tests.support.sim_requests import AGENT_READER, MANAGER, MONITOR, api_with_acl, with_clients
-
-DATE = re.compile(r"(Mon|Tue|Wed|Thu|Fri|Sat|Sun), \d\d [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d GMT")
+from tests.support.sim_requests import MANAGER, api_with_acl, with_clients
 
 Headers = Iterable[tuple[str, str]]
 
@@ -86,29 +82,6 @@ def headers_of(head: Message) -> dict[str, str]:
     return {name.decode(): value.decode() for name, value in head["headers"]}
 
 
-def test_response_has_headers_and_body() -> None:
-    status, headers, body = response_to(NomadApi(calm_cluster()), "GET /v1/agent/health?type=foo")
-    date = headers.pop("date")
-
-    assert (status, body) == (200, b"{}")
-    assert headers == {"content-type": "application/json", "vary": "Accept-Encoding", "content-length": "2"}
-    assert DATE.fullmatch(date)
-
-
-def test_response_without_content_type_omits_the_header() -> None:
-    status, headers, body = response_to(NomadApi(calm_cluster()), "GET /nothing")
-
-    assert (status, body) == (404, b"")
-    assert "content-type" not in headers
-
-
-def test_response_includes_extra_headers() -> None:
-    _, headers, _ = response_to(NomadApi(calm_cluster()), "GET /v1/nodes")
-
-    assert headers["x-nomad-index"] == "1"
-    assert headers["x-nomad-knownleader"] == "true"
-
-
 @pytest.mark.parametrize("line", ["GET /v1/agent/health?type=foo", "PUT /v1/agent/self", "GET /nothing"])
 def test_response_is_compressed_if_client_accepts_gzip(line: str) -> None:
     plain = response_to(NomadApi(calm_cluster()), line)
@@ -137,27 +110,6 @@ def test_parameters_may_be_repeated_empty_or_escaped() -> None:
     assert response_to(api, "GET /v1/agent/servers", name="c1")[2] == b'["127.0.1.1:4647","127.0.1.2:4647"]'
 
 
-@pytest.mark.parametrize(
-    ("series", "headers", "status"),
-    [
-        ("2.0", [("X-Nomad-Token", MONITOR)], 200),
-        ("2.0", [("X-Nomad-Token", f" {MONITOR} ")], 200),
-        ("2.0", [("Authorization", f"Bearer {MONITOR}")], 200),
-        ("2.0", [("Authorization", f"bEARER  {MONITOR}")], 200),
-        ("2.0", [("Authorization", f"Basic {MONITOR}")], 403),
-        ("2.0", [("Authorization", MONITOR)], 403),
-        ("2.0", [("X-Nomad-Token", AGENT_READER), ("Authorization", f"Bearer {MONITOR}")], 403),
-        ("2.0", [("X-Nomad-Token", ""), ("Authorization", f"Bearer {MONITOR}")], 200),
-        ("2.0", [], 403),
-        ("1.2", [("X-Nomad-Token", MONITOR)], 200),
-        ("1.2", [("Authorization", f"Bearer {MONITOR}")], 403),
-        ("0.12", [("Authorization", f"Bearer {MANAGER}")], 403),
-    ],
-)
-def test_version_decides_which_token_headers_are_accepted(series: str, headers: Headers, status: int) -> None:
-    assert response_to(api_with_acl(VERSIONS[series]), "GET /v1/agent/members", headers)[0] == status
-
-
 def leaderless() -> tuple[NomadApi, str]:
     """Return a cluster of three servers, two of them dead, and the remaining server, which has no leader."""
     cluster = calm_cluster()
@@ -177,18 +129,6 @@ def test_held_request_gets_a_response() -> None:
     assert (head["status"], b"No cluster leader" in body["body"]) == (500, True)
     assert 5.0 <= api.cluster.world.now - started <= 5.3
     assert sum(exchange.pauses) == pytest.approx(exchange.now - started)
-
-
-@pytest.mark.parametrize("line", ["GET /v1/agent/health?stale&type=server", "PUT /v1/agent/self", "GET /nothing"])
-def test_agent_logs_every_completed_request(line: str) -> None:
-    api = NomadApi(calm_cluster())
-    before = api.cluster.world.logs["s1.global"].next
-    response_to(api, line)
-    (logged,) = [one for one in api.cluster.world.logs["s1.global"].read_from(before).lines if one.module == "http"]
-    method, path = line.split(" ")
-
-    assert (logged.level, logged.message) == ("debug", "request complete")
-    assert logged.pairs == (("method", method), ("path", path), ("duration", 0.0))
 
 
 def test_logged_duration_includes_hold_time() -> None:

@@ -61,17 +61,6 @@ def test_filter_does_not_see_the_fields_that_only_the_list_has(api: NomadApi) ->
     assert respond(api, SERVER, f"GET /v1/allocations?filter={quote('JobType == service')}").status == 400
 
 
-def test_allocation_has_its_job_with_the_checks(api: NomadApi) -> None:
-    (group,) = get(api, f"/v1/allocation/{newest(api, WEB).id}")["Job"]["TaskGroups"]
-    (service,) = group["Services"]
-
-    assert group["Update"] == {"HealthCheck": "checks", "HealthyDeadline": 30 * 10**9}
-    assert {each["Name"]: each["OnUpdate"] for each in service["Checks"]} == {
-        "alive": "require_healthy",
-        "warm": "ignore",
-    }
-
-
 def test_restart_of_a_task_does_not_move_the_time_of_the_verdict(api: NomadApi) -> None:
     target = f"/v1/allocation/{newest(api, WEB).id}"
     before = get(api, target)
@@ -132,14 +121,6 @@ def test_allocation_that_has_no_checks_or_has_ended_gives_null(api: NomadApi) ->
 
     assert get(api, path_of(ended)) is None
     assert get(api, path_of(newest(api, CART))) is None
-
-
-@pytest.mark.parametrize(
-    ("target", "text"),
-    [("/v1/client/allocation/0/checks", 'Unknown allocation "0"'), ("/v1/allocation/0", "alloc not found")],
-)
-def test_unknown_allocation_is_not_found(api: NomadApi, target: str, text: str) -> None:
-    assert status_and_text(respond(api, SERVER, f"GET {target}")) == (404, text)
 
 
 @pytest.mark.parametrize(

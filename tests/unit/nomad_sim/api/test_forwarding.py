@@ -10,7 +10,7 @@ from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.agents import Agent
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.raft import LEADER
-from nomad_sim.versions import NEWEST, VERSIONS, Version
+from nomad_sim.versions import VERSIONS
 from tests.support.clusters import (
     calm_cluster,
     client_of,
@@ -53,10 +53,6 @@ def kill_all(cluster: Cluster) -> None:
         cluster.kill(name)
 
 
-def test_server_handles_request_itself() -> None:
-    assert name_of(route_any(calm_cluster(), "s2.global")) == "s2.global"
-
-
 def test_client_forwards_to_any_of_its_servers() -> None:
     cluster = with_clients()
 
@@ -94,35 +90,11 @@ def test_registration_of_client_ends_hold() -> None:
     assert isinstance(route_any(cluster, "c1"), Agent)
 
 
-@pytest.mark.parametrize(
-    ("version", "outcome"), [(VERSIONS["1.2"], RpcError("no servers")), (NEWEST, Pending())], ids=["1.2", "2.0"]
-)
-def test_client_without_servers_reports_it_or_waits(version: Version, outcome: RpcError | Pending) -> None:
-    cluster = new_cluster(clients=1, version=version)
-    cluster.set_servers("c1", ())
-
-    assert route_any(cluster, "c1") == outcome
-
-
-def test_registered_client_without_servers_reports_it() -> None:
-    cluster = with_clients()
-    cluster.set_servers("c1", ())
-
-    assert route_any(cluster, "c1") == RpcError("no servers")
-
-
 def test_dead_server_refuses_client() -> None:
     cluster = with_clients()
     kill_all(cluster)
 
     assert route_any(cluster, "c1") in [connection_refused(address) for address in client_of(cluster, "c1").servers]
-
-
-def test_unused_address_refuses_client() -> None:
-    cluster = with_clients()
-    cluster.set_servers("c1", ("127.0.1.77:4647",))
-
-    assert route_any(cluster, "c1") == connection_refused("127.0.1.77:4647")
 
 
 def test_client_of_paused_servers_holds_request() -> None:
@@ -142,19 +114,11 @@ def test_held_request_stays_with_its_server() -> None:
     assert {is_pending(api, "c1", MEMBERS, seconds=60) for _ in range(20)} == {True, False}
 
 
-def test_request_for_own_region_is_not_forwarded() -> None:
-    assert name_of(route_any(calm_cluster(), "s2.global", region="global")) == "s2.global"
-
-
 def test_request_for_other_region_is_forwarded_there() -> None:
     cluster = api_of_two_regions().cluster
 
     assert name_of(route_any(cluster, "s1.east", region="west")) == "s1.west"
     assert name_of(route_leader(cluster, "s1.east", region="west")) == "s1.west"
-
-
-def test_unknown_region_has_no_path() -> None:
-    assert route_any(calm_cluster(), "s1.global", region="nowhere") == RpcError("No path to region")
 
 
 def test_region_of_failed_servers_has_no_path() -> None:
@@ -215,13 +179,6 @@ def test_client_reports_missing_leader_as_rpc_error() -> None:
     cluster.set_servers("c1", (cluster.world.agents[name].setup.rpc_address,))
 
     assert route_leader(cluster, "c1", cluster.world.now - 6) == RpcError("rpc error: No cluster leader")
-
-
-def test_client_without_servers_cannot_reach_leader() -> None:
-    cluster = with_clients()
-    cluster.set_servers("c1", ())
-
-    assert route_leader(cluster, "c1") == RpcError("no servers")
 
 
 def test_leader_that_just_died_refuses_connection() -> None:

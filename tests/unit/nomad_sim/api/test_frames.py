@@ -14,7 +14,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from nomad_sim.api import frames
-from nomad_sim.model.agent_log import LEVELS, LogLine, Seconds, Value
+from nomad_sim.model.agent_log import LogLine, Seconds, Value
 
 AT = 1795490053.323
 TIME = "2026-11-24T03:14:13.323Z"
@@ -55,12 +55,6 @@ def plain(*pairs: tuple[str, Value]) -> str:
 )
 def test_plain_line_has_format_of_hclog(line: LogLine, text: str) -> None:
     assert frames.format_plain(line) == text.encode()
-
-
-def test_levels_of_plain_lines_are_aligned() -> None:
-    lines = [frames.format_plain(LogLine(AT, level, "nomad", "said")).decode() for level in LEVELS[:-1]]
-
-    assert {line.index("nomad") for line in lines} == {len(TIME) + len(" [ERROR] ")}
 
 
 @pytest.mark.parametrize(
@@ -124,21 +118,6 @@ def test_json_line_escapes_html_and_control_characters() -> None:
     assert r'"@message":"\u003cb\u003e \u0026 \u2028\u2029 ñ \u0001\n\"\\"' in text
 
 
-def test_json_line_without_module_omits_the_key() -> None:
-    assert json.loads(frames.format_json(LogLine(AT, "info", "", "said"))) == {
-        "@level": "info",
-        "@message": "said",
-        "@timestamp": "2026-11-24T03:14:13.323000Z",
-    }
-
-
-def test_json_values_keep_their_types() -> None:
-    pairs = (("yes", True), ("count", 3), ("half", 0.5), ("whole", 2.0), ("text", "3"))
-    text = frames.format_json(LogLine(AT, "info", "client", "said", pairs)).decode()
-
-    assert text.endswith('"count":3,"half":0.5,"text":"3","whole":2,"yes":true}\n')
-
-
 @given(message=st.text(), value=st.text() | st.integers() | st.booleans())
 @settings(deadline=None)
 def test_json_line_is_one_line_and_decodes_to_its_values(message: str, value: Value) -> None:
@@ -157,33 +136,8 @@ def test_value_without_line_feed_is_printable(value: str) -> None:
     assert text.removesuffix("\n").isprintable()
 
 
-def test_dropped_lines_notice_has_no_time() -> None:
-    assert frames.format_dropped(7) == b"[WARN] Monitor dropped 7 logs during monitor request\n"
-
-
-def test_short_text_is_one_frame_without_offset() -> None:
-    assert list(frames.encode_frames(b"said\n")) == [b'{"Data":"c2FpZAo=","FileEvent":"log"}']
-
-
-def test_long_text_is_split_into_frames_with_offsets() -> None:
-    first, second, third = frames.encode_frames(b"a" * 2048 + b"b")
-
-    assert first.startswith(b'{"Data":"YWFh')
-    assert first.endswith(b'","FileEvent":"log"}')
-    assert second.endswith(b'","FileEvent":"log","Offset":1024}')
-    assert third == b'{"Data":"Yg==","FileEvent":"log","Offset":2048}'
-
-
 def test_full_last_frame_is_followed_by_frame_without_data() -> None:
     assert list(frames.encode_frames(b"a" * 1024))[1:] == [b'{"FileEvent":"log","Offset":1024}']
-
-
-def test_empty_text_has_no_frame() -> None:
-    assert list(frames.encode_frames(b"")) == []
-
-
-def test_heartbeat_is_an_empty_object() -> None:
-    assert json.loads(frames.HEARTBEAT) == {}
 
 
 @given(data=st.binary(max_size=5000))

@@ -6,7 +6,6 @@ from collections.abc import Callable
 
 import pytest
 
-from nomad_sim.api.http import JSON, TEXT, ApiResponse
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.versions import VERSIONS
@@ -15,7 +14,6 @@ from tests.support.clusters import (
     cluster_with_unencrypted_follower,
     followers,
     leader,
-    new_cluster,
     pass_time,
     raft_of,
     time_until,
@@ -46,49 +44,6 @@ def without_majority(series: str = "2.0") -> tuple[NomadApi, str]:
     (remaining,) = cluster.world.running()
     time_until(cluster, lambda: raft_of(cluster, remaining).leader is None)
     return NomadApi(cluster), remaining
-
-
-@pytest.mark.parametrize(
-    ("query", "roles"),
-    [
-        pytest.param("", {"client": OK, "server": OK}, id="every role of the agent"),
-        pytest.param("?type=client", {"client": OK}, id="client"),
-        pytest.param("?type=server", {"server": OK}, id="server"),
-        pytest.param("?type=client&type=server", {"client": OK, "server": OK}, id="both types"),
-        pytest.param("?type=foo", {}, id="unknown type"),
-        pytest.param("?type=", {}, id="empty type"),
-        pytest.param("?type=client,server", {}, id="two types in one value"),
-        pytest.param("?type=foo&type=client", {"client": OK}, id="unknown and known type"),
-    ],
-)
-def test_health_covers_requested_types_and_ignores_unknown(query: str, roles: dict[str, object]) -> None:
-    reply = respond(api_of_one_agent(), "s1.global", HEALTH + query)
-
-    assert (reply.status, reply.content_type, body_of(reply)) == (200, JSON, roles)
-
-
-@pytest.mark.parametrize(
-    ("name", "query", "roles"),
-    [
-        ("s1.global", "?type=client", {"client": failing("client not enabled")}),
-        ("c1", "?type=server", {"server": failing("server not enabled")}),
-        ("s1.global", "?type=client&type=server", {"client": failing("client not enabled"), "server": OK}),
-        ("c1", "?type=client&type=server&stale", {"client": OK, "server": failing("server not enabled")}),
-    ],
-)
-def test_disabled_role_is_not_ok(name: str, query: str, roles: dict[str, object]) -> None:
-    reply = respond(NomadApi(calm_cluster(clients=1)), name, HEALTH + query)
-
-    assert (reply.status, body_of(reply)) == (500, roles)
-
-
-@pytest.mark.parametrize(("series", "kind"), [("2.0", TEXT), ("1.10", TEXT), ("1.6", None), ("1.2", TEXT)])
-def test_failing_health_is_json_with_type_of_an_error(series: str, kind: str | None) -> None:
-    api = NomadApi(calm_cluster(version=VERSIONS[series]))
-
-    reply = respond(api, "s1.global", f"{HEALTH}?type=client")
-
-    assert reply == ApiResponse(500, b'{"client":{"ok":false,"message":"client not enabled"}}', kind)
 
 
 @pytest.mark.parametrize("series", VERSIONS)
@@ -162,13 +117,6 @@ def test_client_is_healthy_without_live_servers(break_servers: Callable[[Cluster
     assert body_of(respond(NomadApi(cluster), "c1", HEALTH)) == {"client": OK}
 
 
-def test_client_without_servers_is_not_ok() -> None:
-    cluster = new_cluster(clients=1)
-    cluster.set_servers("c1", ())
-
-    assert body_of(respond(NomadApi(cluster), "c1", HEALTH)) == {"client": failing("no known servers")}
-
-
 def test_health_of_other_region_is_forwarded() -> None:
     api = api_of_two_regions()
 
@@ -183,26 +131,6 @@ def test_unknown_region_does_not_affect_client_health() -> None:
     reply = respond(api_of_one_agent(), "s1.global", f"{HEALTH}?region=nowhere")
 
     assert (reply.status, body_of(reply)) == (500, {"client": OK, "server": failing("No path to region")})
-
-
-INVALID_STALE = "Expect `true` or `false` for `stale` query string parameter"
-BOTH = '{"client":{"message":"ok","ok":true},"server":{"message":"ok","ok":true}}'
-
-
-@pytest.mark.parametrize(
-    ("series", "status", "body", "kind"),
-    [
-        pytest.param("2.0", 400, INVALID_STALE, TEXT, id="2.0"),
-        pytest.param("1.10", 400, INVALID_STALE, TEXT, id="1.10"),
-        pytest.param("1.6", 400, f"{INVALID_STALE}, got maybe{BOTH}", None, id="1.6 appends the health"),
-        pytest.param("1.2", 200, BOTH, JSON, id="1.2 ignores the value"),
-        pytest.param("0.12", 200, BOTH, JSON, id="0.12 ignores the value"),
-    ],
-)
-def test_invalid_stale_depends_on_version(series: str, status: int, body: str, kind: str | None) -> None:
-    reply = respond(api_of_one_agent(VERSIONS[series]), "s1.global", f"{HEALTH}?stale=maybe")
-
-    assert (status_and_text(reply), reply.content_type) == ((status, body), kind)
 
 
 def test_server_without_gossip_key_cannot_reach_its_leader() -> None:

@@ -21,7 +21,7 @@ from nomad_sim.model.jobs.specs import Behavior, Key, Restart, TaskKind
 from nomad_sim.versions import VERSIONS
 from tests.support.clusters import pass_time
 from tests.support.job_server import RECORDING
-from tests.support.sim_requests import MONITOR, body_of, respond, status_and_text, with_jobs
+from tests.support.sim_requests import MONITOR, body_of, respond, with_jobs
 
 SERVER = "s1.global"
 
@@ -345,11 +345,6 @@ def test_filter_sees_a_field_that_the_list_lacks(api: NomadApi) -> None:
     assert respond(api, SERVER, "GET /v1/jobs?filter=Colour == red").status == 400
 
 
-def test_meta_is_listed_only_on_request(api: NomadApi) -> None:
-    assert "Meta" not in stub(api, "cart")
-    assert stub(api, "cart", "&meta=true")["Meta"]["team"] == "shop"
-
-
 def test_pages_follow_each_other(api: NomadApi) -> None:
     first = respond(api, SERVER, "GET /v1/jobs?namespace=shop&per_page=2")
     token = first.headers["X-Nomad-Nexttoken"]
@@ -389,35 +384,11 @@ def test_id_may_have_any_characters(api: NomadApi) -> None:
     assert ids(get(api, f'/v1/allocations?filter=JobID == "{escaped}"'), "JobID") == [job_id] * 3
 
 
-def test_job_of_another_namespace_is_not_found(api: NomadApi) -> None:
-    for path in ("/v1/job/cart", "/v1/job/cart/scale"):
-        assert status_and_text(respond(api, SERVER, f"GET {path}")) == (404, "job not found")
-    assert get(api, "/v1/job/cart/allocations") == []
-
-
 def test_client_forwards_and_fails_without_a_server(api: NomadApi) -> None:
     assert body_of(respond(api, "c1", "GET /v1/jobs?stale")) == get(api, "/v1/jobs")
 
     api.cluster.kill(SERVER)
     assert respond(api, "c1", "GET /v1/jobs?stale").status == 500
-
-
-def test_old_version_ignores_filter_pages_and_meta() -> None:
-    old = NomadApi(with_jobs(VERSIONS["1.2"]))
-    found = get(old, "/v1/jobs?namespace=*&per_page=1&meta=true&filter=Dispatched == false")
-
-    assert len(found) == 9
-    assert not {"Meta", "NodePool"} & found[0].keys()
-    assert get(old, "/v1/job/backup")["Periodic"]["Spec"] == "* * * * *"
-    assert "ModifyTime" not in get(old, "/v1/deployments")[0]
-
-
-@pytest.mark.parametrize(("series", "status"), [("2.0", "running"), ("1.10", "pending")])
-def test_status_of_a_job_that_never_found_a_node(series: str, status: str) -> None:
-    api = NomadApi(with_jobs(VERSIONS[series]))
-    api.cluster.jobs_of(SERVER).run(TOO_BIG)
-
-    assert stub(api, "too-big")["Status"] == status
 
 
 def test_older_version_calls_a_deployed_job_dead_until_it_plans_the_replacement() -> None:

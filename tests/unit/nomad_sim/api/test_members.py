@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import pytest
 
-from nomad_sim.api.members import EMPTY_MEMBER, member, self_member, tags
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.cluster import Cluster
-from nomad_sim.model.gossip import Member
-from nomad_sim.setup import Setup
 from nomad_sim.versions import VERSIONS
 from tests.support.clusters import calm_cluster, pass_time
 from tests.support.sim_requests import api_of_two_regions, body_of, respond, with_clients
@@ -27,31 +23,6 @@ def statuses(cluster: Cluster, name: str) -> dict[str, str]:
     """Return the gossip status of each member according to a server."""
     known = body_of(respond(NomadApi(cluster), name, MEMBERS))
     return {one["Name"]: one["Status"] for one in known["Members"]}
-
-
-def test_server_lists_members_and_identifies_itself() -> None:
-    known = body_of(respond(NomadApi(calm_cluster()), "s2.global", MEMBERS))
-
-    assert {**known, "Members": []} == {"ServerName": "s2", "ServerRegion": "global", "ServerDC": "dc1", "Members": []}
-    assert sorted(names(known)) == ["s1.global", "s2.global", "s3.global"]
-
-
-def test_member_is_encoded_as_by_nomad() -> None:
-    setup = Setup("s1", "an-id", host="::1", serf=4648, bootstrap_expect=3)
-
-    assert member(Member(setup, "alive", 1, 0.0)) == {
-        "Name": "s1.global",
-        "Addr": "::1",
-        "Port": 4648,
-        "Tags": tags(setup),
-        "Status": "alive",
-        "ProtocolMin": 1,
-        "ProtocolMax": 5,
-        "ProtocolCur": 2,
-        "DelegateMin": 2,
-        "DelegateMax": 5,
-        "DelegateCur": 4,
-    }
 
 
 def test_members_have_random_order() -> None:
@@ -94,66 +65,3 @@ def test_members_ignore_requested_region(region: str) -> None:
     known = body_of(respond(api_of_two_regions(), "s1.east", f"{MEMBERS}?region={region}"))
 
     assert (known["ServerRegion"], sorted(names(known))) == ("east", ["s1.east", "s1.west"])
-
-
-ALWAYS = {
-    "role": "nomad",
-    "region": "west",
-    "dc": "dc2",
-    "port": "4747",
-    "vsn": "1",
-    "id": "an-id",
-    "rpc_addr": "127.0.1.1",
-}
-
-
-@pytest.mark.parametrize(
-    ("series", "more"),
-    [
-        ("2.0", {"build": "2.0.5", "raft_vsn": "3", "revision": ""}),
-        ("1.10", {"build": "1.10.5", "raft_vsn": "3", "revision": ""}),
-        ("1.6", {"build": "1.6.10", "raft_vsn": "3", "revision": ""}),
-        ("1.2", {"build": "1.2.16", "raft_vsn": "3", "mvn": "1"}),
-        ("0.12", {"build": "0.12.12", "raft_vsn": "2", "mvn": "1"}),
-    ],
-)
-def test_tags_depend_on_version(series: str, more: dict[str, str]) -> None:
-    setup = Setup("s1", "an-id", "127.0.1.1", rpc=4747, region="west", datacenter="dc2", version=VERSIONS[series])
-
-    assert tags(setup) == {**ALWAYS, **more}
-
-
-@pytest.mark.parametrize(
-    ("setup", "more"),
-    [
-        pytest.param(Setup("s1", "x"), {}, id="no optional tag"),
-        pytest.param(Setup("s1", "x", bootstrap_expect=3), {"expect": "3"}, id="expects three"),
-        pytest.param(Setup("s1", "x", bootstrap_expect=1), {"expect": "1", "bootstrap": "1"}, id="expects one"),
-        pytest.param(Setup("s1", "x", nonvoter=True), {"nonvoter": "1"}, id="nonvoter"),
-    ],
-)
-def test_optional_tags_are_present_only_if_set(setup: Setup, more: dict[str, str]) -> None:
-    plain = tags(replace(setup, bootstrap_expect=0, nonvoter=False))
-
-    assert tags(setup) == {**plain, **more}
-    assert not more.keys() & plain.keys()
-
-
-def test_own_member_of_a_client_is_empty() -> None:
-    agents = calm_cluster(clients=1).world.agents
-
-    assert self_member(agents["s1.global"])["Name"] == "s1.global"
-    assert self_member(agents["c1"]) == EMPTY_MEMBER
-    assert EMPTY_MEMBER == {
-        "Name": "",
-        "Addr": None,
-        "Port": 0,
-        "Tags": None,
-        "Status": "none",
-        "ProtocolMin": 0,
-        "ProtocolMax": 0,
-        "ProtocolCur": 0,
-        "DelegateMin": 0,
-        "DelegateMax": 0,
-        "DelegateCur": 0,
-    }

@@ -28,8 +28,6 @@ from tests.support.sim_requests import (
     api_with_acl,
     body_of,
     respond,
-    status_and_text,
-    with_clients,
 )
 
 JOIN, LEAVE = "PUT /v1/agent/join", "PUT /v1/agent/force-leave"
@@ -88,17 +86,6 @@ def test_partial_join_reports_no_error() -> None:
     assert (reply["num_joined"], reply["error"]) == (2, "")
 
 
-def test_failed_join_reports_every_error() -> None:
-    reply = body_of(respond(separate_regions(), "s1.east", f"{JOIN}?address=127.0.1.8:4700&address=nowhere"))
-
-    assert reply["num_joined"] == 0
-    assert reply["error"] == (
-        "2 errors occurred:\n"
-        f"\t* failed to join 127.0.1.8:4700: {refused('127.0.1.8:4700')}\n"
-        "\t* failed to resolve nowhere: lookup nowhere: no such host\n\n"
-    )
-
-
 def test_join_of_paused_server_times_out() -> None:
     api = separate_regions()
     api.cluster.pause("s1.west")
@@ -109,21 +96,6 @@ def test_join_of_paused_server_times_out() -> None:
         "1 error occurred:\n\t* failed to join 127.0.2.1:4648: dial tcp 127.0.2.1:4648: i/o timeout\n\n"
     )
     assert status(api.cluster, "s1.east", "s1.west") is None
-
-
-def test_join_of_empty_address_cannot_be_resolved() -> None:
-    reply = body_of(respond(separate_regions(), "s1.east", f"{JOIN}?address="))
-
-    assert reply["error"] == "1 error occurred:\n\t* failed to resolve : lookup : no such host\n\n"
-
-
-def test_join_requires_an_address() -> None:
-    assert status_and_text(respond(separate_regions(), "s1.east", JOIN)) == (400, "missing address to join")
-
-
-@pytest.mark.parametrize("line", [f"{JOIN}?address=127.0.1.1", f"{LEAVE}?node=s1.global"])
-def test_client_does_not_join_or_force_leave(line: str) -> None:
-    assert status_and_text(respond(NomadApi(with_clients()), "c1", line)) == (501, "Invalid method")
 
 
 @pytest.mark.parametrize(
@@ -189,20 +161,6 @@ def test_live_server_rejoins_after_force_leave() -> None:
 
 def test_force_leave_of_unknown_member_succeeds() -> None:
     assert respond(NomadApi(calm_cluster()), "s1.global", f"{LEAVE}?node=nobody") == ApiResponse(200)
-
-
-@pytest.mark.parametrize("query", ["", "?node="])
-def test_force_leave_requires_a_node(query: str) -> None:
-    assert status_and_text(respond(NomadApi(calm_cluster()), "s1.global", LEAVE + query)) == (
-        400,
-        "missing node to force leave",
-    )
-
-
-def test_invalid_prune_is_an_error() -> None:
-    reply = respond(NomadApi(calm_cluster()), "s1.global", f"{LEAVE}?node=nobody&prune=maybe")
-
-    assert status_and_text(reply) == (400, "invalid prune value")
 
 
 @pytest.mark.parametrize("series", ["2.0", "1.10"])

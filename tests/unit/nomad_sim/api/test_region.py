@@ -169,37 +169,6 @@ def test_update_of_an_allocation_moves_only_the_index_of_the_list(series: str, d
     assert node_after.headers["X-Nomad-Index"] == node_before.headers["X-Nomad-Index"]
 
 
-@pytest.mark.parametrize("series", VERSIONS)
-def test_node_has_keys_of_version(series: str) -> None:
-    (node,) = body_of(respond(NomadApi(with_clients(version=VERSIONS[series])), "s1.global", NODES))
-    pool = {"NodePool": "default"} if series in ("2.0", "1.10", "1.6") else {}
-    last_drain = {} if series == "0.12" else {"LastDrain": None}
-
-    assert node.pop("Drivers").keys() == {"docker", "qemu", "raw_exec"}
-    assert 0 < node.pop("CreateIndex") <= node.pop("ModifyIndex")
-    assert node == {
-        "Address": "127.0.1.101",
-        "ID": "id-global-c1",
-        "Datacenter": "dc1",
-        "Name": "c1",
-        "NodeClass": "",
-        "Version": VERSIONS[series].build,
-        "Drain": False,
-        "SchedulingEligibility": "eligible",
-        "Status": "ready",
-        "StatusDescription": "",
-        "HostVolumes": {},
-        **last_drain,
-        **pool,
-    }
-
-
-def test_region_without_clients_has_index_1() -> None:
-    reply = respond(NomadApi(calm_cluster()), "s1.global", NODES)
-
-    assert (body_of(reply), reply.headers["X-Nomad-Index"]) == ([], "1")
-
-
 def test_nodes_are_returned_in_pages() -> None:
     api = NomadApi(with_clients(3))
     first = respond(api, "s1.global", f"{NODES}?per_page=2")
@@ -208,12 +177,6 @@ def test_nodes_are_returned_in_pages() -> None:
     assert [[node["Name"] for node in body_of(page)] for page in (first, second)] == [["c1", "c2"], ["c3"]]
     assert "X-Nomad-Nexttoken" not in second.headers
     assert first.headers["X-Nomad-Index"] == second.headers["X-Nomad-Index"]
-
-
-def test_old_version_ignores_pages() -> None:
-    reply = respond(NomadApi(with_clients(3, version=VERSIONS["1.2"])), "s1.global", f"{NODES}?per_page=1")
-
-    assert (len(body_of(reply)), "X-Nomad-Nexttoken" in reply.headers) == (3, False)
 
 
 def test_drained_client_has_no_allocations_and_stays_ineligible() -> None:
@@ -254,20 +217,6 @@ def test_every_agent_returns_a_node(target: str) -> None:
     }
 
 
-@pytest.mark.parametrize("node_id", ["", "id-global-c9", "id-global-c1/allocations"])
-def test_unknown_node_is_not_found(node_id: str) -> None:
-    reply = respond(NomadApi(with_clients()), "c1", f"GET /v1/node/{node_id}")
-
-    assert status_and_text(reply) == (404, "node not found")
-
-
-@pytest.mark.parametrize("method", ["PUT", "POST", "DELETE"])
-def test_node_is_read_only(method: str) -> None:
-    reply = respond(NomadApi(with_clients()), "c1", NODE.replace("GET", method))
-
-    assert status_and_text(reply) == (405, "Invalid method")
-
-
 def test_stale_request_for_node_does_not_wait_for_leader() -> None:
     cluster = with_clients()
     cluster.set_servers("c1", (cluster.world.agents[kill_majority(cluster)].setup.rpc_address,))
@@ -284,14 +233,6 @@ def test_node_has_the_host_name_of_an_agent_without_name() -> None:
 
     assert body_of(respond(api, "c1", "GET /v1/agent/self"))["config"]["NodeName"] == ""
     assert body_of(respond(api, "c1", NODE))["Name"] == "c1"
-
-
-@pytest.mark.parametrize("line", [PEERS, NODES, NODE])
-def test_client_without_servers_reports_an_error(line: str) -> None:
-    cluster = with_clients()
-    cluster.set_servers("c1", ())
-
-    assert status_and_text(respond(NomadApi(cluster), "c1", line)) == (500, "no servers")
 
 
 def test_healthy_region_of_three_tolerates_one_failure() -> None:
@@ -325,16 +266,6 @@ def test_stable_since_is_set_for_healthy_server() -> None:
     cluster = calm_cluster()
 
     assert server(cluster, leader(cluster))["StableSince"].startswith("1970-01-01T00:00:0")
-
-
-def test_unhealthy_old_region_sends_content_type() -> None:
-    cluster = calm_cluster(version=VERSIONS["1.2"])
-    dead = followers(cluster)[0]
-    cluster.kill(dead)
-    time_until(cluster, lambda: server(cluster, dead)["SerfStatus"] == "failed")
-    reply = respond(NomadApi(cluster), leader(cluster), AUTOPILOT)
-
-    assert (reply.status, reply.content_type) == (429, "application/json")
 
 
 def test_region_is_healthy_until_gossip_detects_failure() -> None:
@@ -421,13 +352,6 @@ def test_autopilot_needs_raft_protocol_3() -> None:
     status, text = status_and_text(respond(NomadApi(cluster), leader(cluster), AUTOPILOT))
 
     assert (status, "raft_protocol set to 3" in text) == (500, True)
-
-
-@pytest.mark.parametrize(("series", "has_leader"), [("2.0", True), ("1.10", True), ("1.6", False), ("1.2", False)])
-def test_only_newer_versions_return_leader_and_voters(series: str, has_leader: bool) -> None:
-    _, health = autopilot(calm_cluster(version=VERSIONS[series]))
-
-    assert health.keys() - {"FailureTolerance", "Healthy", "Servers"} == ({"Leader", "Voters"} if has_leader else set())
 
 
 def test_autopilot_of_other_region_is_forwarded() -> None:

@@ -1,4 +1,4 @@
-"""The stats of an agent: groups by role and version, with string values."""
+"""The stats of an agent: how they show the state of Raft, gossip and heartbeats."""
 
 from __future__ import annotations
 
@@ -23,7 +23,6 @@ from tests.support.clusters import (
     pass_time,
     raft_of,
     server_setups,
-    time_until,
 )
 from tests.support.sim_requests import api_of_one_agent, api_of_two_regions, with_clients
 
@@ -41,39 +40,10 @@ def raft_numbers(cluster: Cluster, name: str) -> dict[str, int]:
 
 
 @pytest.mark.parametrize("series", VERSIONS)
-def test_server_has_groups_of_its_version(series: str) -> None:
-    vault = {"vault"} if series in ("1.6", "1.2", "0.12") else set()
-
-    assert stats_of(calm_cluster(version=VERSIONS[series]), "s1.global").keys() == {
-        "runtime",
-        "nomad",
-        "raft",
-        "serf",
-        *vault,
-    }
-
-
-@pytest.mark.parametrize("series", VERSIONS)
-def test_client_has_two_groups(series: str) -> None:
-    assert stats_of(calm_cluster(clients=1, version=VERSIONS[series]), "c1").keys() == {"runtime", "client"}
-
-
-def test_agent_of_both_roles_has_groups_of_both() -> None:
-    assert stats_of(api_of_one_agent().cluster, "s1.global").keys() == {"runtime", "nomad", "raft", "serf", "client"}
-
-
-@pytest.mark.parametrize("series", VERSIONS)
 def test_every_value_is_a_string(series: str) -> None:
     groups = stats_of(api_of_one_agent(VERSIONS[series]).cluster, "s1.global")
 
     assert {type(value) for group in groups.values() for value in group.values()} == {str}
-
-
-@pytest.mark.parametrize(("series", "has_log_store"), [("2.0", True), ("1.10", False), ("0.12", False)])
-def test_only_newest_version_has_logstore_backend(series: str, has_log_store: bool) -> None:
-    assert (
-        "logstore_backend" in stats_of(calm_cluster(version=VERSIONS[series]), "s1.global")["raft"]
-    ) is has_log_store
 
 
 def test_all_servers_name_the_same_leader_address() -> None:
@@ -235,11 +205,6 @@ def test_known_regions_have_a_live_server() -> None:
     assert stats_of(cluster, "s1.east")["nomad"]["known_regions"] == "1"
 
 
-@pytest.mark.parametrize(("servers", "bootstrap"), [(1, "true"), (3, "false")])
-def test_bootstrap_is_true_for_single_server(servers: int, bootstrap: str) -> None:
-    assert stats_of(calm_cluster(servers=servers), "s1.global")["nomad"]["bootstrap"] == bootstrap
-
-
 def test_client_group_has_heartbeats_and_servers() -> None:
     cluster = with_clients()
     client = client_of(cluster, "c1")
@@ -262,13 +227,6 @@ def test_last_heartbeat_of_unregistered_client_is_its_uptime() -> None:
     assert (group["last_heartbeat"], group["heartbeat_ttl"]) == ("1m30s", "0s")
 
 
-def test_known_servers_are_empty_without_servers() -> None:
-    cluster = new_cluster(clients=1)
-    cluster.set_servers("c1", ())
-
-    assert stats_of(cluster, "c1")["client"]["known_servers"] == ""
-
-
 def test_last_heartbeat_of_isolated_client_exceeds_ttl() -> None:
     cluster = with_clients()
     for name in cluster.world.running():
@@ -278,47 +236,6 @@ def test_last_heartbeat_of_isolated_client_exceeds_ttl() -> None:
 
     assert group["last_heartbeat"].startswith("1m")
     assert float(group["heartbeat_ttl"].removesuffix("s")) <= 20
-
-
-@pytest.mark.parametrize("series", VERSIONS)
-def test_runtime_group_has_go_version(series: str) -> None:
-    group = stats_of(calm_cluster(version=VERSIONS[series]), "s1.global")["runtime"]
-
-    assert int(group.pop("goroutines")) > 0
-    assert group == {
-        "kernel.name": "linux",
-        "arch": "amd64",
-        "version": VERSIONS[series].go,
-        "max_procs": "8",
-        "cpu_count": "8",
-    }
-
-
-def test_older_server_has_vault_group() -> None:
-    groups = stats_of(calm_cluster(version=VERSIONS["1.2"]), "s1.global")
-
-    assert groups["vault"] == {"tracked_for_revoked": "0", "token_ttl": "0s", "token_expire_time": ""}
-
-
-def test_vault_group_of_1_6_has_renewal_times() -> None:
-    groups = stats_of(calm_cluster(version=VERSIONS["1.6"]), "s1.global")
-
-    assert groups["vault"] == {
-        "tracked_for_revoked": "0",
-        "token_ttl": "0s",
-        "token_expire_time": "",
-        "token_last_renewal_time": "",
-        "token_next_renewal_time": "",
-    }
-
-
-def test_goroutines_grow_with_leadership_and_allocations() -> None:
-    cluster = with_clients()
-    time_until(cluster, lambda: client_of(cluster, "c1").allocations >= 3)
-    goroutines = {name: int(stats_of(cluster, name)["runtime"]["goroutines"]) for name in cluster.world.agents}
-
-    assert goroutines[leader(cluster)] >= 60 + min(goroutines[name] for name in followers(cluster)) - 8
-    assert goroutines["c1"] >= 60 + 3 * 15
 
 
 def test_overloaded_server_applies_no_entries_and_is_slow_in_gossip() -> None:

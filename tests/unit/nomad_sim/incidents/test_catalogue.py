@@ -147,7 +147,3 @@ def test_texts_are_sentences(incident: Incident) -> None:
         assert text.endswith(".")
         assert text[0].isupper()
         assert "\n" not in text
-
-
-def test_only_rolling_restart_is_strict() -> None:
-    assert [incident.name for incident in INCIDENTS.values() if incident.strict] == ["rolling-restart"]

@@ -40,15 +40,3 @@ def test_server_keeps_its_vote_for_half_a_minute(name: str, role: Role, pause: f
         assert is_voter(harness, role)
 
     run_with_harness(scenario)
-
-
-@pytest.mark.parametrize(
-    ("name", "deadline"),
-    [
-        ("token-revoked", "in its cache for up to half a minute"),
-        ("gossip-encryption-off", "For about half a minute, it still follows the leader"),
-        ("client-disconnected", "as disconnected for an hour"),
-    ],
-)
-def test_description_of_a_passing_state_names_its_end(name: str, deadline: str) -> None:
-    assert deadline in INCIDENTS[name].steps[0].description

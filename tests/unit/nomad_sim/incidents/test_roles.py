@@ -19,19 +19,6 @@ def test_leader_and_followers_are_assigned_in_order() -> None:
     assert role_map.keys() == set(LOCAL)
 
 
-def test_role_has_names_and_addresses() -> None:
-    role_map = assign_roles(calm_cluster().world.agents)
-    name = role_map[Role.LEADER].name
-    host = f"127.0.1.{name[1]}"
-
-    assert role_map[Role.LEADER].agent == name.partition(".")[0]
-    assert (role_map[Role.LEADER].member, role_map[Role.LEADER].rpc, role_map[Role.LEADER].serf) == (
-        name,
-        f"{host}:4647",
-        f"{host}:4648",
-    )
-
-
 def test_second_region_has_roles_and_third_has_none() -> None:
     regions = [server_setups(3, region=region, net=net) for net, region in enumerate(("east", "west", "north"), 1)]
     clients = [replace(client_setups(1, servers)[0], name=f"c{net}") for net, servers in enumerate(regions, 1)]

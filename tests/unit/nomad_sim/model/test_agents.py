@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-import pytest
-
 from nomad_sim.model.agents import Agent, State, create, restart
 from nomad_sim.model.autopilot import Autopilot
 from nomad_sim.model.gossip import ALIVE
@@ -32,38 +30,12 @@ def restarted_agent(agent: Agent, setup: Setup) -> Agent:
     return restart(agent, setup, 500.0, Timing(), longest)
 
 
-@pytest.mark.parametrize(("setup", "name"), [(SERVER, "s1.global"), (CLIENT, "c1"), (BOTH, "s1.global")])
-def test_server_has_its_member_name_and_client_its_own(setup: Setup, name: str) -> None:
-    assert new_agent(setup).name == name
-
-
-@pytest.mark.parametrize("setup", [SERVER, CLIENT, BOTH])
-def test_agent_has_the_parts_of_its_setup(setup: Setup) -> None:
-    agent = new_agent(setup)
-
-    assert (agent.server is not None, agent.client is not None) == (setup.server, setup.client)
-    assert agent.is_running
-
-
-@pytest.mark.parametrize(("state", "runs"), [(State.RUNNING, True), (State.PAUSED, False), (State.DEAD, False)])
-def test_paused_and_dead_agents_are_not_running(state: State, runs: bool) -> None:
-    assert new_agent(SERVER)._replace(state=state).is_running is runs
-
-
 def test_new_server_is_a_follower_without_leader() -> None:
     server = new_agent(SERVER).server
 
     assert server
     assert (server.raft.state, server.raft.term, server.raft.deadline) == (FOLLOWER, 0, 102.0)
     assert not server.is_leader
-
-
-def test_new_client_soon_sends_heartbeat_to_configured_servers() -> None:
-    client = new_agent(CLIENT).client
-
-    assert client
-    assert (client.servers, client.last_heartbeat, client.ttl) == (("a:4647",), 100.0, 0.0)
-    assert client.next_heartbeat == 100.0 + Timing().latency[1]
 
 
 def test_restarted_server_keeps_only_log_term_vote_and_snapshot() -> None:

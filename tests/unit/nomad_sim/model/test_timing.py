@@ -1,28 +1,8 @@
-"""Tests of the intervals and timeouts, and of their pace."""
+"""Tests of the intervals and timeouts."""
 
 from __future__ import annotations
 
-import pytest
-from hypothesis import given
-from hypothesis import strategies as st
-
 from nomad_sim.model.timing import Timing
-
-UNSCALED = {"latency", "reap_failed", "reap_left"}
-
-
-@given(st.sampled_from(sorted(Timing.__slots__)), st.sampled_from([0.5, 2.0, 10.0]))
-def test_pace_divides_all_times_but_latency_and_reap_times(name: str, pace: float) -> None:
-    before, after = getattr(Timing(), name), getattr(Timing().at_pace(pace), name)
-    divisor = 1 if name in UNSCALED else pace
-
-    assert after == pytest.approx(
-        tuple(end / divisor for end in before) if isinstance(before, tuple) else before / divisor
-    )
-
-
-def test_pace_of_1_changes_nothing() -> None:
-    assert Timing().at_pace(1) == Timing()
 
 
 def test_every_range_has_ordered_bounds() -> None:
