@@ -11,7 +11,8 @@ from pathlib import Path
 from textwrap import indent
 
 from nomad_exporter.problems.alerts import table
-from nomad_exporter.problems.alerts.table import AlertRow
+from nomad_exporter.problems.alerts.row import AlertRow
+from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM
 from tools.docs.alerts import describe_wait
 from tools.generated import write
 from tools.rules import JOB_RULES, RULES
@@ -20,7 +21,7 @@ PARTS: Mapping[Path, Mapping[str, Sequence[AlertRow]]] = {
     RULES: {
         "servers": table.OF_SERVERS,
         "outages": table.OF_OUTAGES,
-        "access": (*table.OF_ACCESS, table.OTHER_PROBLEM),
+        "access": (*table.OF_ACCESS, OTHER_PROBLEM),
         "nodes and services": table.OF_NODES_AND_SERVICES,
     },
     JOB_RULES: {"runs": table.OF_RUNS},

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from nomad_exporter.base import durations
-from nomad_exporter.problems.alerts import conditions
-from nomad_exporter.problems.alerts.table import ALL_ROWS, OF_OUTAGES, AlertRow, RuleRow
+from nomad_exporter.problems.alerts.row import AlertRow, RuleRow, never
+from nomad_exporter.problems.alerts.rows import access, clients, other_problems
+from nomad_exporter.problems.alerts.table import ALL_ROWS, OF_OUTAGES
 from nomad_exporter.problems.finders.failed_polls import UNREADABLE_SECONDS
 from nomad_exporter.problems.finders.nodes import REBOOT_SECONDS
 from nomad_exporter.problems.record.all_clear import SETTLE
@@ -15,9 +16,9 @@ from tools.docs.waits import EVIDENCE
 from tools.rules import Rule, load_alerts
 
 _WITHOUT_ALL_CLEAR = (
-    conditions.never,
-    conditions.until_worse_symptom_is_confirmed,
-    conditions.are_most_clients_missing,
+    never,
+    other_problems.until_worse_symptom_is_confirmed,
+    clients.are_most_clients_missing,
 )
 """The values of ``lasts`` with which a repair ends an alert at once."""
 
@@ -85,10 +86,10 @@ def _possible_waits(row: AlertRow) -> list[float]:
     """Return the fixed wait of an alert, or else all waits after which its problems can be confirmed."""
     if row.wait:
         return [row.wait]
-    if row.only_if is conditions.is_in_unreadable_region:
+    if row.only_if is access.is_in_unreadable_region:
         return [UNREADABLE_SECONDS]
-    if row.begins is conditions.are_most_losses_confirmed:
-        return [REBOOT_SECONDS, conditions.MOST_CLIENTS_SECONDS]
+    if row.begins is clients.are_most_losses_confirmed:
+        return [REBOOT_SECONDS, clients.MOST_CLIENTS_SECONDS]
     by_evidence = [each.seconds for each in EVIDENCE if set(each.kinds) & set(row.kinds)]
     by_kind = [kind.value.wait for kind in row.kinds if kind.value.wait is not None]
     return by_evidence + by_kind

@@ -142,7 +142,7 @@ The lifetimes are a copy of LOOK_BACKS in nomad_exporter/problems/alerts/table.p
 {{- end }}
 
 {{/*
-The symptoms that the exporter holds back: a copy of the column held_by in nomad_exporter/problems/alerts/table.py.
+The symptoms that the exporter holds back: a copy of the column held_by in nomad_exporter/problems/alerts/rows/.
 With sameSeverity, a cause holds back only those rules that are shipped with the same severity as the cause.
 */}}
 {{- define "nomad-exporter.symptoms" -}}

@@ -232,7 +232,8 @@ def describe_waits(changes: RuleChanges) -> Iterator[str]:
     if not waits:
         return
     # The table imports all finders of problems, which init needs nowhere else.
-    from nomad_exporter.problems.alerts.table import ALERTS, OTHER_PROBLEM
+    from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM
+    from nomad_exporter.problems.alerts.table import ALERTS
 
     for (name, severity), wait in waits.items():
         rows = [row for row in (*ALERTS, OTHER_PROBLEM) if row.name == name and severity in row.severities]

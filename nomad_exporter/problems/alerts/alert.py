@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.problems.alerts.table import AlertRow, Topic
+from nomad_exporter.problems.alerts.row import AlertRow, Topic
 from nomad_exporter.problems.problem import Problem
 
 Labels = tuple[tuple[str, str], ...]

@@ -6,10 +6,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.reasons import VerdictReason
-from nomad_exporter.problems.alerts import subjects
 from nomad_exporter.problems.alerts.alert import Alert, AlertKey
 from nomad_exporter.problems.alerts.context import Context
-from nomad_exporter.problems.alerts.table import ALERTS, OTHER_PROBLEM, VAGUE_KINDS, AlertRow
+from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject
+from nomad_exporter.problems.alerts.rows.clients import all_clients
+from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM, VAGUE_KINDS
+from nomad_exporter.problems.alerts.table import ALERTS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.selection import causes_of_region
@@ -22,7 +24,7 @@ class Candidate(NamedTuple):
     """A problem that calls for an alert about a subject."""
 
     problem: Problem
-    subject: subjects.AlertSubject
+    subject: AlertSubject
 
 
 def find_candidates(context: Context, before: Mapping[AlertKey, Alert]) -> list[tuple[AlertKey, Candidate]]:
@@ -39,7 +41,7 @@ def find_paging(candidates: Iterable[tuple[AlertKey, Candidate]]) -> frozenset[P
     paging: set[ProblemKey] = set()
     for key, (problem, _) in candidates:
         # The row about most clients takes all problems of agents as its occasion, even those of servers.
-        is_bystander = key.row.subjects is subjects.clients and Area.CLIENTS not in problem.areas
+        is_bystander = key.row.subjects is all_clients and Area.CLIENTS not in problem.areas
         if key.severity == Severity.CRITICAL and not is_bystander:
             reporters = problem.with_causes() if problem.is_implied else [problem]
             paging.update(each.key for each in reporters)

@@ -15,10 +15,14 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.output.reports.remedy import nomad_command
 from nomad_exporter.problems.alerts.context import Context
-from nomad_exporter.problems.alerts.texts import TEMPLATES_STOP
 from nomad_exporter.problems.finders.nodes import count_nodes
 from nomad_exporter.problems.kinds import MISSING_NODES, Kind
 from nomad_exporter.problems.problem import MAX_NAME_LENGTH, ExportedProblem, Problem
+
+TEMPLATES_STOP = (
+    "After five minutes without any server, tasks stop if their templates read Nomad variables or services."
+)
+"""The deadline for whoever is on call. Clients give up on a template after twelve retries, which take 304 seconds."""
 
 _USUAL_OUTAGE_REMEDY = (
     "Restart no server that responds on its own machine. First look: `nomad server members` on each server's machine. "

@@ -34,16 +34,10 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.problems.alerts.alert import Alert, AlertKey, Aside, Labels, id_of
 from nomad_exporter.problems.alerts.context import Context
-from nomad_exporter.problems.alerts.table import (
-    ALERTS,
-    CLIENT_NOT_LIVE,
-    CLIENTS_UNREACHABLE,
-    JOB_ALERTS,
-    OTHER_PROBLEM,
-    SERVER_NOT_LIVE,
-    AlertRow,
-    Topic,
-)
+from nomad_exporter.problems.alerts.row import AlertRow, Topic
+from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM
+from nomad_exporter.problems.alerts.rows.silent_agents import CLIENT_NOT_LIVE, CLIENTS_UNREACHABLE, SERVER_NOT_LIVE
+from nomad_exporter.problems.alerts.table import ALERTS, JOB_ALERTS
 from nomad_exporter.problems.finders.servers import FLAPPING_SECONDS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem

@@ -13,7 +13,8 @@ from itertools import product
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.problems.alerts.alert import Alert, AlertKey
 from nomad_exporter.problems.alerts.context import Context
-from nomad_exporter.problems.alerts.table import ALERTS, Causes
+from nomad_exporter.problems.alerts.row import Causes
+from nomad_exporter.problems.alerts.table import ALERTS
 
 Rule = tuple[str, str]
 """The name and the severity of an alert."""

@@ -10,7 +10,8 @@ from nomad_exporter.base.text import printable
 from nomad_exporter.problems.alerts.alert import Alert, AlertKey
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.facts import AlertFacts
-from nomad_exporter.problems.alerts.table import JOB_ALERTS, AlertRow
+from nomad_exporter.problems.alerts.row import AlertRow
+from nomad_exporter.problems.alerts.table import JOB_ALERTS
 
 
 class Wording(NamedTuple):

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from nomad_exporter.agents.judge.reasons import REASONS_OF_OUTSIDERS, VerdictReason
-from nomad_exporter.problems.alerts.table import ALERTS, OTHER_PROBLEM
+from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM
+from nomad_exporter.problems.alerts.table import ALERTS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 

@@ -1,6 +1,7 @@
 """The kinds of problems that the exporter must report while each alert fires."""
 
-from nomad_exporter.problems.alerts.table import ALERTS, OTHER_PROBLEM
+from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM
+from nomad_exporter.problems.alerts.table import ALERTS
 from nomad_exporter.problems.kinds import Kind
 
 JUDGED = (*ALERTS, OTHER_PROBLEM)

@@ -8,8 +8,9 @@ from pathlib import Path
 
 import yaml
 
+from nomad_exporter.problems.alerts.row import Topic
 from nomad_exporter.problems.alerts.symptoms import list_symptoms
-from nomad_exporter.problems.alerts.table import ALERTS, ALL_ROWS, LOOK_BACKS, OF_OUTAGES, Topic
+from nomad_exporter.problems.alerts.table import ALERTS, ALL_ROWS, LOOK_BACKS, OF_OUTAGES
 from tools.rules import load_alerts
 
 CHART_WARNINGS = Path(__file__).parents[3] / "helm/nomad-exporter/templates/_side_effects.tpl"

@@ -10,7 +10,7 @@ import pytest
 
 from nomad_exporter.cli.init.rules import AlertChange, RuleChanges, change_rules
 from nomad_exporter.nomad.failures import FailureReason
-from nomad_exporter.problems.alerts import conditions
+from nomad_exporter.problems.alerts.rows import silent_agents
 from nomad_sim.faults import OLDER_VERSION
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.versions import NEWEST
@@ -743,7 +743,9 @@ def test_client_under_another_name_that_only_the_exporter_does_not_reach_is_unre
 @full
 def test_silent_client_of_a_huge_fleet_is_not_unreachable_while_its_last_heartbeat_may_be_valid(monkeypatch):
     # Each of the four clients stands for 5,000.
-    monkeypatch.setattr(conditions, "HEARTBEAT_SECONDS_PER_CLIENT", 5000 * conditions.HEARTBEAT_SECONDS_PER_CLIENT)
+    monkeypatch.setattr(
+        silent_agents, "HEARTBEAT_SECONDS_PER_CLIENT", 5000 * silent_agents.HEARTBEAT_SECONDS_PER_CLIENT
+    )
 
     alerts = alerts_of(observe(WITH_CLIENTS, 18, done(Cluster.block_http, Cluster.unblock_http, "c1")))
 

@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.problems.alerts.table import ALERTS, OTHER_PROBLEM
+from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM
+from nomad_exporter.problems.alerts.table import ALERTS
 from nomad_sim.incidents.catalogue import INCIDENTS
 from tests.simulation.incidents.alerts import HEALTHY_MINUTES, record_incident
 from tests.support import telemetry

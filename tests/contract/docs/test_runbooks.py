@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.problems.alerts.table import ALL_ROWS, OF_OUTAGES, OTHER_PROBLEM
+from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM
+from nomad_exporter.problems.alerts.table import ALL_ROWS, OF_OUTAGES
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.traits import NEVER
 from nomad_exporter.web.routes import ROUTES

@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 
 from nomad_exporter.base import durations
-from nomad_exporter.problems.alerts.table import ALL_ROWS, AlertRow
+from nomad_exporter.problems.alerts.row import AlertRow
+from nomad_exporter.problems.alerts.table import ALL_ROWS
 from nomad_sim.alerts import MAX_SECONDS, RULE_FILES, production_rules, speed_up
 from nomad_sim.incidents.catalogue import INCIDENTS
 from tools.rules import load_alerts

@@ -9,7 +9,7 @@ from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.lifecycle import SETTLE_SECONDS, Alerts, next_alerts
-from nomad_exporter.problems.alerts.table import Topic
+from nomad_exporter.problems.alerts.row import Topic
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.metrics import alert_sections
 from nomad_exporter.problems.problem import Problem

@@ -12,11 +12,9 @@ from nomad_exporter.nodes.read.node import Drain
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH
-from nomad_exporter.problems.alerts.conditions import (
-    MOST_CLIENTS_SECONDS,
-    NO_NODES_SECONDS,
-    REJOIN_SECONDS,
-)
+from nomad_exporter.problems.alerts.rows.clients import MOST_CLIENTS_SECONDS
+from nomad_exporter.problems.alerts.rows.servers import REJOIN_SECONDS
+from nomad_exporter.problems.alerts.rows.silent_agents import NO_NODES_SECONDS
 from nomad_exporter.problems.finders.agents import ELECTION_SECONDS
 from nomad_exporter.problems.finders.nodes import REBOOT_SECONDS
 from nomad_exporter.problems.kinds import REBOOT, Kind

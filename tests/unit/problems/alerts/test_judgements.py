@@ -14,7 +14,8 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.problems.alerts.judgements import EVERYTHING, RECURRENCE_SECONDS
-from nomad_exporter.problems.alerts.table import ALERTS, JOB_ALERTS, Topic
+from nomad_exporter.problems.alerts.row import Topic
+from nomad_exporter.problems.alerts.table import ALERTS, JOB_ALERTS
 from nomad_exporter.problems.finders.servers import FLAPPING_SECONDS
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About

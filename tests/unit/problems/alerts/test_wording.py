@@ -11,7 +11,8 @@ from msgspec import structs
 from nomad_exporter.agents.history import History, Transition
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.alerts.facts import AlertFacts
-from nomad_exporter.problems.alerts.table import ALERTS, OTHER_PROBLEM
+from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM
+from nomad_exporter.problems.alerts.table import ALERTS
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About
 from tests.support.fleets import AT, rpc

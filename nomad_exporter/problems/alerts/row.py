@@ -1,0 +1,182 @@
+"""The columns of an alert's row. All times are in seconds, unless a column says otherwise."""
+
+# All functions for one column take the same arguments.
+# ruff: noqa: ARG001
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
+from enum import StrEnum, auto
+from typing import Literal, NamedTuple
+
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.alerts.context import Context
+from nomad_exporter.problems.alerts.premises import Lack
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.traits import Severity
+
+Condition = Callable[[Problem, Context], bool]
+
+Beginning = Callable[[Problem, Context, float], bool]
+"""Returns whether an alert begins. The number is the seconds for which its subject has had such a problem."""
+
+CanSee = Callable[[Context, RegionKey], bool]
+
+# fmt: off
+Needs = Literal[
+    "servers", "servers of another region", "agent", "agent with HTTPS",
+    "nodes", "nodes or agent", "nodes and agent", "nodes and jobs", "jobs",
+    "discovery", "discovery and one scrape job", "exporters in one scrape job", "a scrape within the last day",
+    "telemetry", "telemetry with node metrics", "telemetry and agent", "nothing else",
+]
+"""What an alert depends on, in the words that docs/runbooks.md explains above its table."""
+# fmt: on
+
+
+class Topic(StrEnum):
+    """What the exporter must see to judge an alert. The value is the label ``topic``."""
+
+    SERVERS = auto()
+    AGENTS = auto()
+    NODES = auto()
+    JOBS = auto()
+    ROOM = auto()
+
+
+def can_always_see(context: Context, region: RegionKey) -> bool:
+    """Return True."""
+    return True
+
+
+_CAN_SEE: Mapping[Topic, CanSee] = {
+    Topic.SERVERS: Context.can_see_servers,
+    Topic.AGENTS: can_always_see,  # Even a failed poll says something about an agent.
+    Topic.NODES: Context.can_see_nodes,
+    Topic.JOBS: Context.can_see_jobs,
+    Topic.ROOM: Context.can_see_room,
+}
+
+
+class Causes(NamedTuple):
+    """The alerts that hold back a symptom in their own region."""
+
+    names: tuple[str, ...]
+    same: tuple[str, ...] = ()
+    """The further labels that a cause and its symptom must both have, with equal values."""
+
+
+class AlertSubject(NamedTuple):
+    """What an alert is about."""
+
+    name: str = ""
+    """Tells the alerts of one name and region apart. Empty if the alert is about the whole region."""
+
+    labels: Mapping[str, str] = {}
+    """The labels of the alert. They can replace ``nomad_region``, ``nomad_fault`` and ``severity``."""
+
+    part: str = ""
+    """Tells the members of one alert apart, such as the clients with the same broken driver. Each has its own wait."""
+
+
+class Texts(NamedTuple):
+    """The words of an alert. By default, they are those of its problem."""
+
+    summary: str = "{summary}"
+    description: str = "{remedy}"
+    ended: str = "{summary}"
+    """The summary while the problem is over, and the alert waits for the all-clear of its group."""
+
+
+OF_PROBLEM = Texts()
+
+
+def always(problem: Problem, context: Context) -> bool:
+    """Return True."""
+    return True
+
+
+def never(problem: Problem, context: Context) -> bool:
+    """Return False."""
+    return False
+
+
+def whole_region(problem: Problem, context: Context) -> Iterator[AlertSubject]:
+    """Yield the region of a problem."""
+    yield AlertSubject()
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class RuleRow:
+    """What the manual, ``init`` and the tests know about the rule of an alert."""
+
+    name: str
+    _: KW_ONLY
+    needs: Needs
+    severity: str = Severity.WARNING
+    has_critical_twin: bool = False
+    """Whether a second rule raises the alert as critical, with the same times."""
+
+    wait: float = 0.0
+    """How long the fault must last before the rule has a result. A ``for`` adds to this time.
+
+    The exporter waits for this time. If Prometheus judges the alert, this only states what the expression does.
+    """
+
+    latest_end: float = 0.0
+    """How long the alert outlasts its fault. If Prometheus judges the alert, this is the most that its ranges allow."""
+
+    look_back: str = ""
+    """How long the rule sees one fault, as a duration of Prometheus. It is empty if there is no limit."""
+
+    @property
+    def severities(self) -> Sequence[str]:
+        """The severity of each rule that the row stands for."""
+        return (self.severity, Severity.CRITICAL) if self.has_critical_twin else (self.severity,)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class AlertRow(RuleRow):
+    """An alert that the exporter judges.
+
+    It begins when a problem of one of its ``kinds`` has lasted for the ``wait``. Without a ``wait``, it begins when the
+    problem is confirmed. By default, it ends with the problem.
+    """
+
+    topic: Topic
+    kinds: Sequence[Kind]
+    subjects: Callable[[Problem, Context], Iterable[AlertSubject]] = whole_region
+    _: KW_ONLY
+    texts: Texts = OF_PROBLEM
+    fault: str = ""
+    """The label ``nomad_fault``, unless the subject has its own."""
+
+    only_if: Condition = always
+    """Which problems of these kinds the alert is about. The answer must be equal for all problems of one subject."""
+
+    begins: Beginning | None = None
+    """What must hold beside the ``wait``, in the place of the problem's confirmation."""
+
+    wait_at_start: float | None = None
+    """A shorter ``wait`` for a fault that a new exporter finds at once, because the fault is probably older."""
+
+    lasts: Condition = never
+    """Whether the alert lasts although it has no problem now. The condition gets the last problem."""
+
+    held_by: Sequence[Causes] = ()
+    """The alert does not begin while one of these alerts is due. None of them may have a lower severity."""
+
+    premise: Lack | None = None
+    """What the alert may conclude from silence alone, so that a partner can refute it."""
+
+    may_lose_region: bool = False
+    """Whether a restarted exporter may not know the region. The held alert with the region then stands for both."""
+
+    can_see: CanSee | None = None
+    """What the exporter must see, if that differs from the topic."""
+
+    def can_be_seen(self, context: Context, region: RegionKey) -> bool:
+        """Return whether the exporter would notice the beginning and the end of such an alert in a region."""
+        can_see = self.can_see or _CAN_SEE[self.topic]
+        return can_see(context, region)

@@ -1,0 +1,152 @@
+"""The alerts about jobs, about what jobs depend on, and about jobs that the exporter cannot read."""
+
+# All functions for one column take the same arguments.
+# ruff: noqa: ARG001
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from nomad_exporter.jobs.causes import FaultyPart
+from nomad_exporter.jobs.read.model import DeploymentStatus
+from nomad_exporter.problems.alerts.context import Context
+from nomad_exporter.problems.alerts.premises import Lack
+from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Causes, Condition, Texts, Topic
+from nomad_exporter.problems.alerts.rows.shared import (
+    LOOK_AT_REMEDY,
+    NO_WORKING_LEADER,
+    until_all_clear,
+    until_all_clear_of,
+    wait_of,
+)
+from nomad_exporter.problems.faults import fault_of
+from nomad_exporter.problems.kinds import DEPENDENCIES, Kind
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.traits import Severity
+
+_RUNS_NOWHERE = (Kind.JOB_DOWN, Kind.JOB_STARTING)
+_FAILED_DEPLOYMENTS = (Kind.DEPLOYMENT_FAILING, Kind.JOB_ROLLED_BACK)
+
+# A new exporter has no words for a problem that is still a notice, but Prometheus may hold its predecessor's alert.
+_NO_ROOM_FOR_LOSS_TEXTS = Texts("A critical job of {place} is at risk: {details}")
+_JOBS_INCOMPLETE_TEXTS = Texts(
+    "Facts about jobs of {place} are not read{gap_in_jobs}",
+    f"Alerts that need these facts cannot fire. {LOOK_AT_REMEDY}",
+)
+
+
+def _one_dependency(problem: Problem, context: Context) -> Iterator[AlertSubject]:
+    """Yield Vault, the registry or CSI."""
+    fault = problem.kind.value.fault
+    yield AlertSubject(fault, {"nomad_fault": fault})
+
+
+def _unread_jobs(problem: Problem, context: Context) -> Iterator[AlertSubject]:
+    """Yield a region whose jobs are out of date, or cannot be read."""
+    if any(each.kind is Kind.JOBS_UNREAD for each in problem.with_causes()):
+        yield AlertSubject()
+
+
+def one_job(problem: Problem, context: Context) -> Iterator[AlertSubject]:
+    """Yield the job that a problem is about, with its severity, the part that is at fault, and its meta."""
+    key = problem.about.job_key
+    if key is None:
+        return
+    pending = context.all_clears.get(problem.key)
+    labels = {
+        "severity": Severity.CRITICAL if problem.is_urgent else Severity.WARNING,
+        "nomad_fault": pending.fault if pending else fault_of(problem),
+        "nomad_namespace": key.namespace,
+        "nomad_job": key.id,
+        **problem.about.meta_labels,
+    }
+    yield AlertSubject(problem.name, labels)
+
+
+def _has_leader(problem: Problem, context: Context) -> bool:
+    """Return whether the region of a problem has a leader."""
+    return context.has_leader(problem.region)
+
+
+def _has_failed_deployment(problem: Problem, context: Context) -> bool:
+    """Return whether a job's deployment has failed. If the job also lacks allocations, the kind does not show that."""
+    if problem.kind in (Kind.DEPLOYMENT_FAILING, Kind.JOB_ROLLED_BACK):
+        return True
+    deployment = problem.about.job.job.deployment if problem.about.job else None
+    return deployment is not None and deployment.status in (DeploymentStatus.FAILED, DeploymentStatus.ROLLED_BACK)
+
+
+def _job(name: str, *kinds: Kind, lasts: Condition = until_all_clear, held_by: Sequence[Causes] = ()) -> AlertRow:
+    """Return a row whose alert is critical for the jobs that are marked as critical."""
+    return AlertRow(
+        name, Topic.JOBS, kinds, one_job, needs="jobs", has_critical_twin=True, lasts=lasts, held_by=held_by
+    )
+
+
+def _of_same_job(*names: str) -> Causes:
+    """Return the alerts that say more about the same fault of the same job."""
+    return Causes(names, same=("severity", "nomad_fault", "nomad_namespace", "nomad_job"))
+
+
+_JOB_RUNS_NOWHERE = _of_same_job("NomadJobDown", "NomadJobNotStarting")
+_JOB_LACKS_ALLOCATIONS = _of_same_job(*_JOB_RUNS_NOWHERE.names, "NomadJobDegraded")
+
+# fmt: off
+OF_SERVICES = (
+    AlertRow(
+        "NomadSchedulingStalled", Topic.JOBS, [Kind.SCHEDULING_STALLED],
+        needs="jobs", fault=FaultyPart.SCHEDULER, lasts=until_all_clear, held_by=[NO_WORKING_LEADER],
+    ),
+    AlertRow(
+        "NomadDependencyFailing", Topic.JOBS, DEPENDENCIES, _one_dependency,
+        needs="jobs", lasts=until_all_clear,
+    ),
+    # A job that does not start and then fails has one fault.
+    _job(
+        "NomadJobDown", Kind.JOB_DOWN,
+        lasts=until_all_clear_of(*_RUNS_NOWHERE), held_by=[_of_same_job("NomadJobNotStarting")],
+    ),
+    _job(
+        "NomadJobNotStarting", Kind.JOB_STARTING, Kind.JOB_FAULTY,
+        lasts=until_all_clear_of(*_RUNS_NOWHERE, Kind.JOB_FAULTY),
+    ),
+    _job("NomadJobDegraded", Kind.JOB_DEGRADED, held_by=[_JOB_RUNS_NOWHERE]),
+    _job("NomadJobUnplaceable", Kind.JOB_UNPLACEABLE, held_by=[_JOB_LACKS_ALLOCATIONS]),
+    AlertRow(
+        "NomadDeploymentFailed", Topic.JOBS, [*_FAILED_DEPLOYMENTS, *_RUNS_NOWHERE, Kind.JOB_DEGRADED], one_job,
+        needs="jobs", has_critical_twin=True, only_if=_has_failed_deployment,
+        lasts=until_all_clear_of(*_FAILED_DEPLOYMENTS), held_by=[_JOB_LACKS_ALLOCATIONS],
+    ),
+)
+"""The alerts about jobs that should run, and about what these jobs depend on."""
+
+OF_RUNS = (
+    _job("NomadPeriodicJobFailed", Kind.PERIODIC_JOB_FAILED),
+    _job("NomadPeriodicJobOverdue", Kind.PERIODIC_JOB_OVERDUE),
+    _job("NomadBatchJobFailed", Kind.BATCH_JOB_FAILED),
+    AlertRow(
+        "NomadCriticalJobStopped", Topic.JOBS, [Kind.CRITICAL_JOB_STOPPED], one_job,
+        needs="jobs", severity=Severity.CRITICAL, lasts=until_all_clear,
+    ),
+    _job("NomadDeploymentStuck", Kind.DEPLOYMENT_STUCK, held_by=[_JOB_LACKS_ALLOCATIONS]),
+    AlertRow(
+        "NomadDeploymentAwaitsPromotion", Topic.JOBS, [Kind.DEPLOYMENT_WAITS], one_job,
+        needs="jobs", lasts=until_all_clear,
+    ),
+    AlertRow(
+        "NomadNoRoomForLoss", Topic.ROOM, [Kind.NO_ROOM_FOR_CRITICAL_JOB],
+        needs="jobs", texts=_NO_ROOM_FOR_LOSS_TEXTS, lasts=until_all_clear,
+    ),
+    AlertRow(
+        "NomadJobsIncomplete", Topic.JOBS, [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN],
+        needs="jobs", texts=_JOBS_INCOMPLETE_TEXTS, wait=900, held_by=[NO_WORKING_LEADER],
+    ),
+)
+"""The alerts about runs, deployments and room, and about jobs that are read only in part."""
+
+JOBS_UNREAD = AlertRow(
+    "NomadJobsUnread", Topic.SERVERS, [Kind.JOBS_UNREAD, Kind.POLL_FAILING], _unread_jobs,
+    needs="jobs", look_back="1d", only_if=_has_leader, wait=wait_of(Kind.JOBS_UNREAD), held_by=[NO_WORKING_LEADER],
+    premise=Lack.JOBS,
+)
+# fmt: on
