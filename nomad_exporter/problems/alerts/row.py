@@ -13,6 +13,7 @@ from typing import Literal, NamedTuple
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.premises import Lack
+from nomad_exporter.problems.alerts.texts import OF_PROBLEM, Texts
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Severity
@@ -78,18 +79,6 @@ class AlertSubject(NamedTuple):
 
     part: str = ""
     """Tells the members of one alert apart, such as the clients with the same broken driver. Each has its own wait."""
-
-
-class Texts(NamedTuple):
-    """The words of an alert. By default, they are those of its problem."""
-
-    summary: str = "{summary}"
-    description: str = "{remedy}"
-    ended: str = "{summary}"
-    """The summary while the problem is over, and the alert waits for the all-clear of its group."""
-
-
-OF_PROBLEM = Texts()
 
 
 def always(problem: Problem, context: Context) -> bool:

@@ -9,9 +9,9 @@ from typing import NamedTuple
 from nomad_exporter.base.text import printable
 from nomad_exporter.problems.alerts.alert import Alert, AlertKey
 from nomad_exporter.problems.alerts.context import Context
-from nomad_exporter.problems.alerts.facts import AlertFacts
 from nomad_exporter.problems.alerts.row import AlertRow
 from nomad_exporter.problems.alerts.table import JOB_ALERTS
+from nomad_exporter.problems.alerts.texts import AlertFacts
 
 
 class Wording(NamedTuple):
@@ -51,13 +51,14 @@ def _word(row: AlertRow, parts: Sequence[Alert], before: Wording | None, context
         symptom = context.symptom_of(parts[0].problem)
         problems = [symptom] if symptom and context.words_of(symptom) else []
     if problems:
-        facts = AlertFacts(labels, problems, context.words_of(problems[0]), context)
+        facts = row.texts.facts(labels, problems, context.words_of(problems[0]), context)
         return Wording(_fill(row.texts.summary, facts), _fill(row.texts.description, facts), seen_at)
 
     last_problem = parts[0].problem
     exported = context.words_of(last_problem)
     if exported and exported.problem.has_ended:
-        return Wording(_fill(row.texts.ended, AlertFacts(labels, [last_problem], exported, context)), "", seen_at)
+        facts = row.texts.facts(labels, [last_problem], exported, context)
+        return Wording(_fill(row.texts.ended, facts), "", seen_at)
     return before._replace(seen_at=seen_at) if before else None
 
 

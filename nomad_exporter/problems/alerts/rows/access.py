@@ -8,10 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from nomad_exporter.base.text import format_count
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.premises import Lack
-from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Texts, Topic
+from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Topic
 from nomad_exporter.problems.alerts.rows.shared import (
     ASK_BEFORE_RESTART,
     LOOK_AT_REMEDY,
@@ -21,9 +22,29 @@ from nomad_exporter.problems.alerts.rows.shared import (
     region_label,
     wait_of,
 )
+from nomad_exporter.problems.alerts.texts import AlertFacts, Texts
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Severity
+
+
+class _AccessFacts(AlertFacts):
+    """The further placeholders of the texts in this module."""
+
+    @property
+    def failed_polls(self) -> str:
+        if self.reason == FailureReason.CONNECTION_LIMIT:
+            return (
+                f"The exporter's address has reached http_max_conns_per_client in {self.place}, so its requests fail."
+            )
+        agents = format_count(len(self.problems), "agent")
+        return f"Polls of {agents} of {self.place} fail with the reason {self.reason}."
+
+    @property
+    def refused_count(self) -> int:
+        refusals = self.context.discoveries[self.cluster].regions[self.region].refusals
+        return sum(refusal == self.reason for refusal in refusals)
+
 
 _ACL_OFF_TEXTS = Texts(
     "Agent {name} of {place} has ACLs disabled, although another agent of the cluster has them enabled.",
@@ -39,6 +60,7 @@ _ALL_POLLS_FAILING_TEXTS = Texts(
 _POLL_FAILING_TEXTS = Texts(
     "{failed_polls}",
     f"Do not restart the agents, because these failures do not show that they are dead. {LOOK_AT_REMEDY}",
+    facts=_AccessFacts,
 )
 _TOKEN_EXPIRING_TEXTS = Texts(
     description="Write a new token to the token's file. "
@@ -63,6 +85,7 @@ _SEEDS_DOWN_TEXTS = Texts(
 _AGENTS_REFUSED_TEXTS = Texts(
     "The exporter refuses {refused_count} of the agents of {place}, with the reason {reason}.",
     f"The exporter sends these agents no token. Find out whose they are before you allow them. {LOOK_AT_REMEDY}",
+    facts=_AccessFacts,
 )
 
 

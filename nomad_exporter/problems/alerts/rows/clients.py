@@ -10,15 +10,17 @@ from collections.abc import Iterator, Sequence
 from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.output.reports.remedy import nomad_command
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.premises import Lack
-from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Causes, Texts, Topic
+from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Causes, Topic
 from nomad_exporter.problems.alerts.rows.shared import (
     NO_WORKING_LEADER,
     SILENT,
     is_confirmed_without_hanging_leader,
     until_all_clear,
 )
+from nomad_exporter.problems.alerts.texts import AlertFacts, Texts, list_names
 from nomad_exporter.problems.finders.nodes import MAINTENANCE_SECONDS, MAINTENANCE_SHARE, OUTAGE_SHARE, count_nodes
 from nomad_exporter.problems.kinds import MISSING_NODES, Kind
 from nomad_exporter.problems.problem import Problem
@@ -33,21 +35,66 @@ MOST_CLIENTS_SECONDS = 300.0
 _MISSING_CLIENTS = (*MISSING_NODES, *SILENT, Kind.AGENT_NOT_READY, Kind.AGENT_UNKNOWN)
 _ANY_CLIENT = Causes(("NomadNodeDown", "NomadNodeDisconnected"))
 
+
+class _ClientFacts(AlertFacts):
+    """The further placeholders of the texts in this module."""
+
+    @property
+    def driver(self) -> str:
+        return self.labels.get("driver", "")
+
+    @property
+    def node_status(self) -> str:
+        return nomad_command("node status", region=self.region)
+
+    @property
+    def missing_share(self) -> str:
+        """Words such as "3 of 4". Only a current list of nodes gives numbers."""
+        nodes = self.context.nodes_of(self.region_key)
+        if nodes is None or not self.context.can_see_nodes(self.region_key):
+            return "Many"
+        missing = len({problem.name for problem in self.context.present(self.region_key, *MISSING_NODES)})
+        return f"{missing} of {max(missing, count_nodes(nodes, [*MISSING, *RUNNING]))}"
+
+    @property
+    def missing_clients(self) -> str:
+        problems = self.context.present(self.region_key, *MISSING_NODES)
+        if not self.context.can_see_nodes(self.region_key):
+            others = self.context.present(self.region_key, Kind.CLIENT_SILENT, Kind.AGENT_NOT_READY, Kind.AGENT_UNKNOWN)
+            problems += [problem for problem in others if problem.about.is_only_client or problem.about.node_id]
+        return list_names(problem.name for problem in problems)
+
+    @property
+    def maintenance_share(self) -> str:
+        nodes = self.context.nodes_of(self.region_key)
+        if nodes is None:
+            return "At least half"
+        return f"{count_nodes(nodes, MAINTENANCE) / count_nodes(nodes, RUNNING):.0%}"
+
+    @property
+    def clients_in_maintenance(self) -> str:
+        problems = self.context.present(self.region_key, Kind.NODE_INELIGIBLE, Kind.NODE_DRAINING)
+        return list_names(problem.name for problem in problems)
+
+
 _CLIENTS_NOT_READY_TEXTS = Texts(
     "{missing_share} clients of {place} are down or do not reach the servers.",
     "Among them: {missing_clients}. Before you restart any client, look for what these clients share, such as a "
     "network or a rack. First look: `{node_status} -verbose`.",
     ended="Ended: many clients of {place} are down or do not reach the servers.",
+    facts=_ClientFacts,
 )
 _CLIENTS_INELIGIBLE_TEXTS = Texts(
     "{maintenance_share} of the running clients of {place} are ineligible or draining, so they take no new "
     "allocations.",
     "Among them: {clients_in_maintenance}. Find out why they were taken out of service before you make them eligible "
     "again. First look: `{node_status}`.",
+    facts=_ClientFacts,
 )
 _DRIVER_UNHEALTHY_TEXTS = Texts(
     "The task driver {driver} is unhealthy on {names} in {place}.",
     ended="Ended: the task driver {driver} is unhealthy in {place}.",
+    facts=_ClientFacts,
 )
 
 

@@ -11,7 +11,7 @@ from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.jobs.read.model import DeploymentStatus
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.premises import Lack
-from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Causes, Condition, Texts, Topic
+from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Causes, Condition, Topic
 from nomad_exporter.problems.alerts.rows.shared import (
     LOOK_AT_REMEDY,
     NO_WORKING_LEADER,
@@ -19,6 +19,7 @@ from nomad_exporter.problems.alerts.rows.shared import (
     until_all_clear_of,
     wait_of,
 )
+from nomad_exporter.problems.alerts.texts import AlertFacts, Texts
 from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import DEPENDENCIES, Kind
 from nomad_exporter.problems.problem import Problem
@@ -27,11 +28,25 @@ from nomad_exporter.problems.traits import Severity
 _RUNS_NOWHERE = (Kind.JOB_DOWN, Kind.JOB_STARTING)
 _FAILED_DEPLOYMENTS = (Kind.DEPLOYMENT_FAILING, Kind.JOB_ROLLED_BACK)
 
+
+class _JobFacts(AlertFacts):
+    """The further placeholders of the texts in this module."""
+
+    @property
+    def gap_in_jobs(self) -> str:
+        """The end of a sentence, with the reason of a failed request. A sentence about unknown checks may follow."""
+        reasons = [each.reason for each in self.context.present(self.region_key, Kind.JOBS_INCOMPLETE) if each.reason]
+        end = f": {reasons[0]}." if reasons else "."
+        checks = [self.context.words_of(each) for each in self.context.present(self.region_key, Kind.CHECKS_UNKNOWN)]
+        return " ".join([end, *(words.summary for words in checks if words)])
+
+
 # A new exporter has no words for a problem that is still a notice, but Prometheus may hold its predecessor's alert.
 _NO_ROOM_FOR_LOSS_TEXTS = Texts("A critical job of {place} is at risk: {details}")
 _JOBS_INCOMPLETE_TEXTS = Texts(
     "Facts about jobs of {place} are not read{gap_in_jobs}",
     f"Alerts that need these facts cannot fire. {LOOK_AT_REMEDY}",
+    facts=_JobFacts,
 )
 
 

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from nomad_exporter.problems.alerts.context import Context
-from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Texts, Topic
+from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Topic
 from nomad_exporter.problems.alerts.rows.shared import LOOK_AT_REMEDY, UNDISCOVERED
+from nomad_exporter.problems.alerts.texts import Texts
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Severity

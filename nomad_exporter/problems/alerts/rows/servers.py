@@ -7,14 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from nomad_exporter.agents.judge.quorum.remedies import absent_voters
 from nomad_exporter.agents.judge.reasons import REASONS_OF_OUTSIDERS, VerdictReason
+from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.sources import HEALTH
+from nomad_exporter.output.reports.remedy import nomad_command
 from nomad_exporter.problems.alerts.context import Context
-from nomad_exporter.problems.alerts.facts import TEMPLATES_STOP
 from nomad_exporter.problems.alerts.premises import Lack
-from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Beginning, Causes, Texts, Topic, can_always_see
+from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Beginning, Causes, Topic, can_always_see
 from nomad_exporter.problems.alerts.rows.shared import (
     ASK_BEFORE_RESTART,
     NO_LEADER,
@@ -25,6 +27,7 @@ from nomad_exporter.problems.alerts.rows.shared import (
     until_all_clear_of,
     wait_of,
 )
+from nomad_exporter.problems.alerts.texts import AlertFacts, Texts, list_names
 from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Severity
@@ -37,15 +40,96 @@ _ANY_SERVER = Causes((*_SAME_SERVER.names, "NomadServerFailed"), same=("nomad_fa
 
 
 _LOOK_AT_MEMBERS = "First look: `{server_members}`."
+
+_TEMPLATES_STOP = (
+    "After five minutes without any server, tasks stop if their templates read Nomad variables or services."
+)
+"""The deadline for whoever is on call. Clients give up on a template after twelve retries, which take 304 seconds."""
+
+_USUAL_OUTAGE_REMEDY = (
+    "Restart no server that responds on its own machine. First look: `nomad server members` on each server's machine. "
+    "If one shows a leader, check only the network and the disks. "
+    "Otherwise start the servers that are down, and restart those that hang."
+)
+
+
+class _ServerFacts(AlertFacts):
+    """The further placeholders of the texts in this module."""
+
+    @property
+    def server_members(self) -> str:
+        return nomad_command("server members", region=self.region)
+
+    @property
+    def force_leave(self) -> str:
+        return nomad_command("server force-leave -prune", self.name, region=self.region)
+
+    @property
+    def list_peers(self) -> str:
+        """A command that needs no management token, unlike ``nomad operator raft list-peers``."""
+        return nomad_command("operator api", "/v1/status/peers?stale", region=self.region)
+
+    @property
+    def not_responding(self) -> str:
+        """A sentence with a space at its end, or nothing if all servers respond."""
+        silent = self.context.present(self.region_key, Kind.AGENT_SILENT)
+        names = list_names(problem.about.member or problem.name for problem in silent)
+        return f"Not responding: {names}. " if names else ""
+
+    @property
+    def voters_to_bring_back(self) -> str:
+        """A sentence about the servers whose return restores the quorum, or else about all silent servers."""
+        quorum = self.context.clusters[self.region_key].quorum
+        if quorum is None or quorum.has_single_server or quorum.moved or not absent_voters(quorum):
+            return self.not_responding
+        return f"Bring back {list_names(quorum.names[voter] for voter in absent_voters(quorum))}. "
+
+    @property
+    def deadline_of_templates(self) -> str:
+        """A sentence if no server responds. Otherwise nothing, because one server is enough for a template."""
+        servers = self.context.servers_of(self.region_key)
+        return _TEMPLATES_STOP if all(map(is_unresponsive, servers)) else ""
+
+    @property
+    def outage_remedy(self) -> str:
+        """The remedy of the problem if the exporter knows which voters to repair, and otherwise general advice."""
+        quorum = self.context.clusters[self.region_key].quorum
+        if quorum and (quorum.moved or (quorum.is_quorum_lost and absent_voters(quorum))):
+            return self.remedy
+        return _USUAL_OUTAGE_REMEDY
+
+    @property
+    def flapping_title(self) -> str:
+        """The title of the problem, which says whether the leader changes, or which servers only lose it."""
+        return self.problems[0].title_template(is_plural=False, is_first=True).format(regions=self.place)
+
+    @property
+    def flapping_remedy(self) -> str:
+        """The advice for repeated elections, unless the problem's own title names servers that only lose the leader."""
+        problem = self.problems[0]
+        if problem.own_title and problem.remedy:
+            return f"{problem.remedy.advice} First look: `{self.server_members}`."
+        return (
+            "A server or its network may be too slow for Raft. "
+            "Restart no server, because that can cause another election. "
+            f"First look: `{self.server_members}`, then the disk and the CPU of the leader."
+        )
+
+    @property
+    def leader_count(self) -> int:
+        return len(self.context.leaders_of(self.region_key))
+
+
 _QUORUM_LOST_TEXTS = Texts(
     "Cluster {place} has no quorum that an exporter can see. {voters_to_bring_back}"
     "Without a quorum, Nomad cannot place or replace allocations. {deadline_of_templates}",
     "{outage_remedy}",
     ended="Ended: cluster {place} has no quorum.",
+    facts=_ServerFacts,
 )
 _NEVER_ANSWERED_TEXTS = Texts(
     "No agent of {place} has answered since the exporter started, so the quorum may be lost. Not responding: {names}. "
-    + TEMPLATES_STOP,
+    + _TEMPLATES_STOP,
     "The exporter cannot tell whether these agents are servers. Check their addresses, and start those that are down. "
     "If they are only clients, set their `role` in --config.file. "
     "First look: `systemctl status nomad` on their machines.",
@@ -55,33 +139,39 @@ _NO_LEADER_TEXTS = Texts(
     "Cluster {place} has no leader. Nomad cannot place or replace allocations.",
     "{not_responding}{outage_remedy}",
     ended="Ended: cluster {place} has no leader.",
+    facts=_ServerFacts,
 )
 _LEADER_HANGS_TEXTS = Texts(description="{remedy} First look: `nomad server members`.")
 _TWO_LEADERS_TEXTS = Texts(
     "{leader_count} servers of {place} claim to be the leader. Each of them may place the same Nomad jobs.",
     "Either two clusters have this name, or the cluster was bootstrapped twice. "
     "Stop no server before you know which leader has your Nomad jobs. First look: `{list_peers}` on each leader.",
+    facts=_ServerFacts,
 )
 _CONFLICTING_VIEWS_TEXTS = Texts(
     "Healthy servers of {place} report different leaders or voters, so the exporter cannot tell whether a server may "
     "stop.",
     "Two clusters may have this name, or a server may belong to another cluster. Stop no server before that is clear. "
     "First look: `{list_peers}` on each server.",
+    facts=_ServerFacts,
 )
-_LEADER_FLAPPING_TEXTS = Texts("{flapping_title}. {details}", "{flapping_remedy}")
+_LEADER_FLAPPING_TEXTS = Texts("{flapping_title}. {details}", "{flapping_remedy}", facts=_ServerFacts)
 _NO_FAILURE_TOLERANCE_TEXTS = Texts(
     "Cluster {place} has just enough healthy voters for its quorum: no further server may stop.",
     f"{{not_responding}}Bring the missing server back before you restart any other server. {_LOOK_AT_MEMBERS}",
+    facts=_ServerFacts,
 )
 _VOTERS_MISSING_TEXTS = Texts(
     "Cluster {place} has fewer voters than planned. {details}",
     "A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server. "
     + _LOOK_AT_MEMBERS,
+    facts=_ServerFacts,
 )
 _SERVER_FAILED_TEXTS = Texts(
     "Other servers of {place} report the server {name} as failed.",
     f"Start the server, or open port 4648 to it. {_LOOK_AT_MEMBERS} "
     "If the server is gone for good, and the remaining servers are healthy, run `{force_leave}`.",
+    facts=_ServerFacts,
 )
 _NOT_CONVERGING_TEXTS = Texts(
     "The servers of {place} know different members. {details}",

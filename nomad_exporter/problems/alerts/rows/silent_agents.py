@@ -8,12 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from nomad_exporter.base.text import format_count
 from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.nodes.judge.conditions import MISSING, RUNNING
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.premises import Lack
-from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Texts, Topic
+from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Topic
 from nomad_exporter.problems.alerts.rows.shared import (
     ASK_BEFORE_RESTART,
     SILENT,
@@ -22,6 +23,7 @@ from nomad_exporter.problems.alerts.rows.shared import (
     region_label,
     until_all_clear,
 )
+from nomad_exporter.problems.alerts.texts import AlertFacts, Texts
 from nomad_exporter.problems.finders.agents import ELECTION_SECONDS
 from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
@@ -33,16 +35,36 @@ NO_NODES_SECONDS = 180.0
 HEARTBEAT_SECONDS_PER_CLIENT = 0.05
 """A dead client looks unreachable until it misses its heartbeat, and Nomad spaces those out in a large fleet."""
 
+
+class _SilenceFacts(AlertFacts):
+    """The further placeholders of the texts in this module."""
+
+    @property
+    def server(self) -> str:
+        """The word before the name of a server."""
+        return "Server " if self.labels.get("nomad_fault") == FaultyPart.SERVERS else ""
+
+    @property
+    def client_count(self) -> str:
+        return format_count(len(self.problems), "client")
+
+    @property
+    def curl_silent_clients(self) -> str:
+        return self.context.curl("/?role=client&state=not_live")
+
+
 _NOT_LIVE_TEXTS = Texts(
     "{server}{summary}",
     "The agent, its machine or the network to it may be down. First look: `systemctl status nomad` on its machine. "
     f"Unless the quorum is lost, {ASK_BEFORE_RESTART}",
+    facts=_SilenceFacts,
 )
 _CLIENTS_UNREACHABLE_TEXTS = Texts(
     "The exporter cannot poll {client_count} of {place} that the servers list as ready.",
     "Among them: {names}. Check that their agents run, because a new leader lists even a dead client as ready for five "
     "minutes. Restart no agent that runs. Open its HTTP port to the exporter, or leave it out with "
     "--nomad.discover-filter. First look: `{curl_silent_clients}` on the exporter's machine.",
+    facts=_SilenceFacts,
 )
 
 

@@ -10,7 +10,6 @@ from msgspec import structs
 
 from nomad_exporter.agents.history import History, Transition
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.problems.alerts.facts import AlertFacts
 from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM
 from nomad_exporter.problems.alerts.table import ALERTS
 from nomad_exporter.problems.kinds import REBOOT, Kind
@@ -21,10 +20,11 @@ from tests.unit.problems.alerts.runs import HEALTHY, ONE_DEAD, STEP, TWO_DEAD, R
 
 
 def test_every_placeholder_is_a_fact():
-    texts = [text for row in (*ALERTS, OTHER_PROBLEM) for text in row.texts]
-    placeholders = {name for text in texts for _, name, _, _ in Formatter().parse(text) if name}
+    for row in (*ALERTS, OTHER_PROBLEM):
+        texts = (row.texts.summary, row.texts.description, row.texts.ended)
+        placeholders = {name for text in texts for _, name, _, _ in Formatter().parse(text) if name}
 
-    assert [name for name in placeholders if not isinstance(getattr(AlertFacts, name, None), property)] == []
+        assert [name for name in placeholders if not isinstance(getattr(row.texts.facts, name, None), property)] == []
 
 
 def test_texts_follow_the_fault_while_the_labels_stay():
