@@ -9,24 +9,33 @@ import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from textwrap import indent
+from typing import NamedTuple
 
 from nomad_exporter.problems.alerts import table
 from nomad_exporter.problems.alerts.row import AlertRow
-from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM
 from tools.docs.alerts import describe_wait
 from tools.generated import write
 from tools.rules import JOB_RULES, RULES
 
-PARTS: Mapping[Path, Mapping[str, Sequence[AlertRow]]] = {
-    RULES: {
-        "servers": table.OF_SERVERS,
-        "outages": table.OF_OUTAGES,
-        "access": (*table.OF_ACCESS, OTHER_PROBLEM),
-        "nodes and services": table.OF_NODES_AND_SERVICES,
-    },
-    JOB_RULES: {"runs": table.OF_RUNS},
+
+class Part(NamedTuple):
+    """A marked part of a rule file."""
+
+    name: str
+    rows: Sequence[AlertRow]
+    is_held_for_a_day: bool = False
+
+
+PARTS: Mapping[Path, Sequence[Part]] = {
+    RULES: (
+        Part("servers", table.OF_SERVERS),
+        Part("outages", table.OF_OUTAGES, is_held_for_a_day=True),
+        Part("access", (*table.OF_ACCESS, *table.FALLBACKS)),
+        Part("nodes and services", table.OF_NODES_AND_SERVICES),
+    ),
+    JOB_RULES: (Part("runs", table.OF_RUNS),),
 }
-"""The rows in each part of each file. The rule of ``JOBS_UNREAD`` has a further clause, and is written by hand."""
+"""The parts of each file. The rule of ``JOBS_UNREAD`` has a further clause, and is written by hand."""
 
 _RULE = """\
 - alert: {name} # The exporter waits for {wait}.
@@ -79,24 +88,24 @@ _FOR_A_DAY = {
     "&description": "&outage_description",
     "*description": "*outage_description",
 }
-"""What differs in the part about outages. Such long ranges would cost too much for hundreds of alerts about jobs."""
+"""What differs in a part that is held for a day. Such ranges would cost too much for hundreds of alerts about jobs."""
 
 
 def generate(file: Path) -> str:
     """Return the text of a rule file with current rules in its marked parts."""
     text = file.read_text()
-    for part, rows in PARTS[file].items():
+    for part in PARTS[file]:
         # Several rows can stand for one rule. The first row is the usual case.
         by_rule: dict[tuple[str, str], AlertRow] = {}
-        for row in rows:
+        for row in part.rows:
             for severity in row.severities:
                 by_rule.setdefault((row.name, severity), row)
         rules = [_rule(row, severity) for (_, severity), row in by_rule.items()]
         generated = indent("\n".join(rules), " " * 6)
-        if rows is table.OF_OUTAGES:
+        if part.is_held_for_a_day:
             records = [_without_comments(_find_record(text, name)) for name in _COPIED_RECORDS]
             generated = _for_a_day("".join(records) + _with_first_texts(generated))
-        text = _with_part(text, part, generated)
+        text = _with_part(text, part.name, generated)
     return _with_first_texts(text)
 
 

@@ -232,11 +232,10 @@ def describe_waits(changes: RuleChanges) -> Iterator[str]:
     if not waits:
         return
     # The table imports all finders of problems, which init needs nowhere else.
-    from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM
-    from nomad_exporter.problems.alerts.table import ALERTS
+    from nomad_exporter.problems.alerts.table import JUDGED_BY_EXPORTER
 
     for (name, severity), wait in waits.items():
-        rows = [row for row in (*ALERTS, OTHER_PROBLEM) if row.name == name and severity in row.severities]
+        rows = [row for row in JUDGED_BY_EXPORTER if row.name == name and severity in row.severities]
         if not rows:
             continue
         own_wait = rows[0].wait

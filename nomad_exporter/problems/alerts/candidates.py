@@ -9,9 +9,7 @@ from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.problems.alerts.alert import Alert, AlertKey
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject
-from nomad_exporter.problems.alerts.rows.clients import all_clients
-from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM, VAGUE_KINDS
-from nomad_exporter.problems.alerts.table import ALERTS
+from nomad_exporter.problems.alerts.table import ALERTS, FALLBACKS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.selection import causes_of_region
@@ -31,8 +29,10 @@ def find_candidates(context: Context, before: Mapping[AlertKey, Alert]) -> list[
     """Return the candidates with their alerts. The confirmed problems come last."""
     problems = [each for each in context.problems if not each.about.is_muted and each.wait != NEVER]
     found = list(_of_table(problems, context))
-    for problem in _left_over(problems, [candidate.problem for _, candidate in found], before):
-        found += _of_row(OTHER_PROBLEM, problem, context)
+    with_alert = [candidate.problem for _, candidate in found]
+    for row in FALLBACKS:
+        for problem in _left_over(row, problems, with_alert, before):
+            found += _of_row(row, problem, context)
     return sorted(found, key=lambda item: bool(item[1].problem.is_confirmed))
 
 
@@ -40,8 +40,8 @@ def find_paging(candidates: Iterable[tuple[AlertKey, Candidate]]) -> frozenset[P
     """Return the problems that call for a critical alert. An implied problem counts for those that report it."""
     paging: set[ProblemKey] = set()
     for key, (problem, _) in candidates:
-        # The row about most clients takes all problems of agents as its occasion, even those of servers.
-        is_bystander = key.row.subjects is all_clients and Area.CLIENTS not in problem.areas
+        area = key.row.pages_only_for
+        is_bystander = area is not None and area not in problem.areas
         if key.severity == Severity.CRITICAL and not is_bystander:
             reporters = problem.with_causes() if problem.is_implied else [problem]
             paging.update(each.key for each in reporters)
@@ -74,24 +74,24 @@ def _of_table(problems: Iterable[Problem], context: Context) -> Iterator[tuple[A
 
 def _of_row(row: AlertRow, problem: Problem, context: Context) -> Iterator[tuple[AlertKey, Candidate]]:
     for subject in row.subjects(problem, context):
-        severity = subject.labels.get("severity", row.severity)
+        severity = subject.labels.get("severity", row.severities[0])
         yield AlertKey(row, problem.region, subject.name, severity, subject.part), Candidate(problem, subject)
 
 
 def _left_over(
-    problems: Sequence[Problem], with_alert: Sequence[Problem], before: Mapping[AlertKey, Alert]
+    fallback: AlertRow, problems: Sequence[Problem], with_alert: Sequence[Problem], before: Mapping[AlertKey, Alert]
 ) -> Iterator[Problem]:
-    """Yield the problems for which no alert stands, neither for them nor for a cause."""
-    reported = [alert.problem for key, alert in before.items() if alert.has_begun and key.row is not OTHER_PROBLEM]
+    """Yield the problems of a fallback for which no other alert stands, neither for them nor for a cause."""
+    reported = [alert.problem for key, alert in before.items() if alert.has_begun and not key.row.is_fallback]
     implying = [problem.cause for problem in with_alert if problem.is_implied and problem.cause]
     covered = {problem.symptom_group_key for problem in (*with_alert, *implying, *reported)}
     faults = [problem for problem in reported if Area.SERVERS in problem.areas and not problem.kind.value.is_risk]
     explained_clusters = {problem.region.cluster for problem in faults}
-    # The rules raise NomadExporterStalled themselves, because a stalled exporter may judge nothing.
+    # The rules raise the alert about a stalled exporter themselves, because such an exporter may judge nothing.
     explained_clusters |= {each.region.cluster for each in problems if each.reason is VerdictReason.EXPORTER_STALLED}
     for problem in problems:
-        if problem.kind not in OTHER_PROBLEM.kinds or problem.reason is VerdictReason.EXPORTER_STALLED:
+        if problem.kind not in fallback.kinds or problem.reason is VerdictReason.EXPORTER_STALLED:
             continue
-        is_explained = problem.kind in VAGUE_KINDS and problem.region.cluster in explained_clusters
+        is_explained = problem.kind in fallback.vague_kinds and problem.region.cluster in explained_clusters
         if not is_explained and covered.isdisjoint(each.symptom_group_key for each in problem.with_causes()):
             yield problem

@@ -31,14 +31,12 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.metrics import filter_label
 from nomad_exporter.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_OFF
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.problems.alerts.alert import Alert, AlertKey, Aside, Labels, id_of
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.row import AlertRow, Topic
-from nomad_exporter.problems.alerts.rows.other_problems import OTHER_PROBLEM
-from nomad_exporter.problems.alerts.rows.silent_agents import CLIENT_NOT_LIVE, CLIENTS_UNREACHABLE, SERVER_NOT_LIVE
-from nomad_exporter.problems.alerts.table import ALERTS, JOB_ALERTS
-from nomad_exporter.problems.finders.servers import FLAPPING_SECONDS
+from nomad_exporter.problems.alerts.table import ALERTS, JOB_ALERTS, JUDGED_BY_EXPORTER
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import ANY_NUMBER, NEVER, STARTS_WINDOW, Severity
@@ -46,8 +44,9 @@ from nomad_exporter.problems.traits import ANY_NUMBER, NEVER, STARTS_WINDOW, Sev
 EVERYTHING = "all"
 """The scope of an exporter that can judge a whole topic. It ends the alerts about what has left the configuration."""
 
-_ROWS = (*ALERTS, OTHER_PROBLEM)
 _AGENT_ROWS = [row for row in ALERTS if row.topic is Topic.AGENTS]
+_DEATH_ROWS = [row for row in ALERTS if row.reports_death_of]
+_SERVER_DEATH_ROWS = [row for row in _DEATH_ROWS if row.reports_death_of is Role.SERVER]
 
 RECURRENCE_SECONDS = 1.5 * STARTS_WINDOW
 """How long a new exporter needs to find that a fault recurs.
@@ -55,19 +54,19 @@ RECURRENCE_SECONDS = 1.5 * STARTS_WINDOW
 It counts the starts within ``STARTS_WINDOW``, and the first start can come up to half a window after the exporter's.
 """
 
-_RECURRING_KINDS = {Kind.LEADER_FLAPPING, *(kind for kind in Kind if kind.value.normal_starts != ANY_NUMBER)}
+_RECURRING_KINDS = {kind for kind in Kind if kind.value.normal_starts != ANY_NUMBER}
 
 _SECONDS_TO_WATCH = {
-    row: FLAPPING_SECONDS if Kind.LEADER_FLAPPING in row.kinds else RECURRENCE_SECONDS
-    for row in _ROWS
-    if row in JOB_ALERTS or not _RECURRING_KINDS.isdisjoint(row.kinds)
+    row: row.counts_over or RECURRENCE_SECONDS
+    for row in JUDGED_BY_EXPORTER
+    if row.counts_over or row.is_about_job or not _RECURRING_KINDS.isdisjoint(row.kinds)
 }
 """The rows whose faults or causes can recur, and for how long an exporter must watch to rule that out."""
 
 _ROWS_SET_ASIDE = {
     Aside.RECURRING: list(_SECONDS_TO_WATCH),
-    Aside.UNKNOWN_JOB: [row for row in ALERTS if row in JOB_ALERTS],
-    Aside.BESIDE_CAUSE: [row for row in ALERTS if row in JOB_ALERTS and row.held_by],
+    Aside.UNKNOWN_JOB: [row for row in ALERTS if row.is_about_job],
+    Aside.BESIDE_CAUSE: [row for row in ALERTS if row.is_about_job and row.held_by],
 }
 
 Place = tuple[AlertRow, RegionKey]
@@ -88,7 +87,7 @@ class AlertJudgement(NamedTuple):
 
 def find_seen(before: Mapping[Place, Instant], context: Context) -> Mapping[Place, Instant]:
     """Return the places in which the exporter's first look is over, each with the instant of its end."""
-    places = [(row, region) for region in context.regions for row in _ROWS]
+    places = [(row, region) for region in context.regions for row in JUDGED_BY_EXPORTER]
     seen = [place for place in places if place in before or not _awaits_first_answers(*place, context)]
     return {place: before.get(place, context.situation.now) for place in seen}
 
@@ -101,7 +100,7 @@ def find_judgements(
     judged = visible.difference(_find_doubts(alerts, context))
     if not judged:
         return []
-    judgements = list(_to_judgements(_ROWS, judged, context))
+    judgements = list(_to_judgements(JUDGED_BY_EXPORTER, judged, context))
     for aside, places in _find_judged_asides(judged, seen, alerts, context).items():
         judgements += [_as_aside(each, aside) for each in _to_judgements(_ROWS_SET_ASIDE[aside], places, context)]
     return sorted(judgements)
@@ -142,7 +141,10 @@ def find_last_clear(
 
     What another exporter said before that time was about an earlier fault, whose labels may differ.
     """
-    clear_now = [*map(dict, ended), *_answering_servers(seen, alerts, context)]
+    clear_now: list[Mapping[str, str]] = [dict(labels) for labels in ended]
+    in_doubt = set(_find_doubts(alerts, context)).intersection(seen)
+    for row in _SERVER_DEATH_ROWS:
+        clear_now += _answering_servers(row, in_doubt, alerts, context)
     last_clear = {_judgement_of(labels): context.situation.now.wall for labels in clear_now}
     begun = [alert for alert in alerts.values() if alert.has_begun]
     # Of the parts of one alert, the earliest counts.
@@ -162,21 +164,20 @@ def _judgement_of(labels: Mapping[str, str]) -> AlertJudgement:
 
 
 def _answering_servers(
-    seen: Iterable[Place], alerts: Mapping[AlertKey, Alert], context: Context
+    row: AlertRow, in_doubt: Collection[Place], alerts: Mapping[AlertKey, Alert], context: Context
 ) -> Iterator[Mapping[str, str]]:
-    """Yield the labels of ``NomadAgentNotLive`` for each server that answers, while that alert is in doubt."""
-    in_doubt = set(_find_doubts(alerts, context)).intersection(seen)
-    silent = {(key.region.cluster, key.subject) for key in alerts if key.row is SERVER_NOT_LIVE}
+    """Yield the labels of an alert about dead servers for each server that answers, while that alert is in doubt."""
+    silent = {(key.region.cluster, key.subject) for key in alerts if key.row is row}
     for region in context.regions:
-        if (SERVER_NOT_LIVE, region) not in in_doubt:
+        if (row, region) not in in_doubt:
             continue
         for server in context.servers_of(region):
             if server[HEALTH].answered and not server[HEALTH].failure and server.agent.key not in silent:
                 labels = {
-                    "alert": SERVER_NOT_LIVE.name,
-                    "topic": SERVER_NOT_LIVE.topic,
-                    "scope": scope_of(SERVER_NOT_LIVE, region, context),
-                    "severity": SERVER_NOT_LIVE.severity,
+                    "alert": row.name,
+                    "topic": row.topic,
+                    "scope": scope_of(row, region, context),
+                    "severity": row.severities[0],
                     "nomad_cluster": region.cluster,
                     "agent": server.agent.name,
                 }
@@ -192,7 +193,7 @@ def is_blind(key: AlertKey, context: Context) -> bool:
 
 def is_job_unknown(key: AlertKey, alert: Alert, context: Context) -> bool:
     """Return whether an alert is about a job whose state has become unknown."""
-    symptom = context.symptom_of(alert.problem) if key.row in JOB_ALERTS else None
+    symptom = context.symptom_of(alert.problem) if key.row.is_about_job else None
     return symptom is not None and symptom.kind is Kind.JOB_UNREAD
 
 
@@ -205,9 +206,9 @@ def set_aside(
     def reason(key: AlertKey, alert: Alert) -> Aside | None:
         if key.region in slow_regions and is_job_unknown(key, alert, context):
             return Aside.UNKNOWN_JOB
-        if key.row in _SECONDS_TO_WATCH and _recurs(alert.problem):
+        if key.row in _SECONDS_TO_WATCH and _recurs(key.row, alert.problem):
             return Aside.RECURRING
-        if key.row in JOB_ALERTS and (alert.is_held_back or key in explained):
+        if key.row.is_about_job and (alert.is_held_back or key in explained):
             return Aside.BESIDE_CAUSE
         return None
 
@@ -219,8 +220,8 @@ def set_aside(
     return {**alerts, **changed}
 
 
-def _recurs(problem: Problem) -> bool:
-    return problem.kind is Kind.LEADER_FLAPPING or any(each.returns for each in problem.with_causes())
+def _recurs(row: AlertRow, problem: Problem) -> bool:
+    return row.counts_over > 0 or any(each.returns for each in problem.with_causes())
 
 
 def _has_undecided_jobs(region: RegionKey, alerts: Mapping[AlertKey, Alert], context: Context) -> bool:
@@ -228,7 +229,7 @@ def _has_undecided_jobs(region: RegionKey, alerts: Mapping[AlertKey, Alert], con
     if any(each.awaits_heartbeats or each.wait != NEVER for each in context.present(region, Kind.JOB_UNREAD)):
         return True
     for key, alert in alerts.items():
-        if key.region == region and key.row in JOB_ALERTS:
+        if key.region == region and key.row.is_about_job:
             is_waiting = alert.is_waiting and alert.problem.severity is not Severity.NOTICE
             if is_waiting or is_job_unknown(key, alert, context):
                 return True
@@ -244,7 +245,7 @@ def scope_of(row: AlertRow, region: RegionKey, context: Context) -> str:
     if row.topic is not Topic.AGENTS:
         return f"region {region.name}"
     scope = _scope_of_agents(region, context)
-    return f"{scope}, clients" if row is CLIENT_NOT_LIVE else scope
+    return f"{scope}, clients" if row.reports_death_of is Role.CLIENT else scope
 
 
 def _scope_of_agents(region: RegionKey, context: Context) -> str:
@@ -285,7 +286,7 @@ def _find_doubts(alerts: Mapping[AlertKey, Alert], context: Context) -> Iterator
     for key, alert in alerts.items():
         if alert.has_begun and is_job_unknown(key, alert, context) and not context.detection_of(key.region).is_slow:
             yield key.row, key.region
-        if alert.is_held_back and key.row not in JOB_ALERTS:
+        if alert.is_held_back and not key.row.is_about_job:
             yield key.row, key.region
         if alert.is_old:
             for row in _rows_in_doubt(key, alert, context):
@@ -294,7 +295,7 @@ def _find_doubts(alerts: Mapping[AlertKey, Alert], context: Context) -> Iterator
 
 def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[AlertRow]:
     problem = alert.problem
-    if alert.is_waiting and key.row not in JOB_ALERTS:
+    if alert.is_waiting and not key.row.is_about_job:
         yield key.row
     elif alert.is_waiting and problem.severity is not Severity.NOTICE:
         yield from JOB_ALERTS  # The fault of a job can take on another kind until it is confirmed.
@@ -304,13 +305,10 @@ def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[Al
 
     # Discovery may be unable to tell which server is missing.
     if problem.kind is Kind.VOTERS_MISSING and key.region.cluster in context.discoveries:
-        yield SERVER_NOT_LIVE
+        yield from _SERVER_DEATH_ROWS
 
-    # An agent that has never answered may be a client. After an outage, a dead client looks unreachable until the new
-    # leader has marked its node as down.
-    may_be_client = key.row is SERVER_NOT_LIVE and not problem.about.member
-    if (may_be_client or key.row is CLIENTS_UNREACHABLE) and not alert.has_begun:
-        yield from (SERVER_NOT_LIVE, CLIENT_NOT_LIVE)
+    if not alert.has_begun and key.row.may_hide_death(problem, context):
+        yield from _DEATH_ROWS
 
 
 def _to_judgements(rows: Sequence[AlertRow], judged: Collection[Place], context: Context) -> Iterator[AlertJudgement]:

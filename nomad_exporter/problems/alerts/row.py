@@ -11,12 +11,13 @@ from enum import StrEnum, auto
 from typing import Literal, NamedTuple
 
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.premises import Lack
 from nomad_exporter.problems.alerts.texts import OF_PROBLEM, Texts
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import NEVER, Area, Severity
 
 Condition = Callable[[Problem, Context], bool]
 
@@ -58,6 +59,12 @@ _CAN_SEE: Mapping[Topic, CanSee] = {
     Topic.JOBS: Context.can_see_jobs,
     Topic.ROOM: Context.can_see_room,
 }
+
+
+WARNING = (Severity.WARNING,)
+CRITICAL = (Severity.CRITICAL,)
+WARNING_OR_CRITICAL = (Severity.WARNING, Severity.CRITICAL)
+"""The ``severities`` of an alert with two rules, which have the same times."""
 
 
 class Causes(NamedTuple):
@@ -103,9 +110,8 @@ class RuleRow:
     name: str
     _: KW_ONLY
     needs: Needs
-    severity: str = Severity.WARNING
-    has_critical_twin: bool = False
-    """Whether a second rule raises the alert as critical, with the same times."""
+    severities: Sequence[str]
+    """The severity of each rule that the row stands for. The first applies unless the subject has its own."""
 
     wait: float = 0.0
     """How long the fault must last before the rule has a result. A ``for`` adds to this time.
@@ -119,11 +125,6 @@ class RuleRow:
     look_back: str = ""
     """How long the rule sees one fault, as a duration of Prometheus. It is empty if there is no limit."""
 
-    @property
-    def severities(self) -> Sequence[str]:
-        """The severity of each rule that the row stands for."""
-        return (self.severity, Severity.CRITICAL) if self.has_critical_twin else (self.severity,)
-
 
 @dataclass(frozen=True, slots=True, eq=False)
 class AlertRow(RuleRow):
@@ -131,6 +132,8 @@ class AlertRow(RuleRow):
 
     It begins when a problem of one of its ``kinds`` has lasted for the ``wait``. Without a ``wait``, it begins when the
     problem is confirmed. By default, it ends with the problem.
+
+    No default keeps the alert from firing. A row that could never fire raises ValueError.
     """
 
     topic: Topic
@@ -164,6 +167,34 @@ class AlertRow(RuleRow):
 
     can_see: CanSee | None = None
     """What the exporter must see, if that differs from the topic."""
+
+    is_about_job: bool = False
+    """Whether each subject is one job. The fault of a job can change its kind, and the job can become unknown."""
+
+    pages_only_for: Area | None = None
+    """The area of the problems that a critical alert reports, if problems of other areas are only its occasion."""
+
+    reports_death_of: Role | None = None
+    """The role of the agents that the alert reports as dead, if that is what it is about."""
+
+    may_hide_death: Condition = never
+    """Whether a predecessor may have reported the subject as a dead agent of any role, while this alert still waits."""
+
+    counts_over: float = 0.0
+    """For how long the exporter counts the events that make up the fault, if the fault is that they keep recurring."""
+
+    is_fallback: bool = False
+    """Whether the alert is only about those problems for which no other alert stands."""
+
+    vague_kinds: Sequence[Kind] = ()
+    """The kinds of a fallback that say less than any alert about the servers or the polls of the same cluster."""
+
+    def __post_init__(self) -> None:
+        if not self.kinds:
+            raise ValueError(f"{self.name} must have a kind (got none)")
+        for kind in self.kinds:
+            if kind.value.wait == NEVER:
+                raise ValueError(f"{self.name} must have only kinds that can be confirmed (got {kind.name})")
 
     def can_be_seen(self, context: Context, region: RegionKey) -> bool:
         """Return whether the exporter would notice the beginning and the end of such an alert in a region."""

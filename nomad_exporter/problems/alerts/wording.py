@@ -10,7 +10,6 @@ from nomad_exporter.base.text import printable
 from nomad_exporter.problems.alerts.alert import Alert, AlertKey
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.row import AlertRow
-from nomad_exporter.problems.alerts.table import JOB_ALERTS
 from nomad_exporter.problems.alerts.texts import AlertFacts
 
 
@@ -46,7 +45,7 @@ def _word(row: AlertRow, parts: Sequence[Alert], before: Wording | None, context
     labels = dict(parts[0].labels)
     seen_at = max(alert.due_at for alert in parts)
     problems = [alert.problem for alert in parts if alert.last_seen == context.situation.now]
-    if not problems and row in JOB_ALERTS:
+    if not problems and row.is_about_job:
         # While the fault of a job has another symptom, that symptom says more than "Ended".
         symptom = context.symptom_of(parts[0].problem)
         problems = [symptom] if symptom and context.words_of(symptom) else []

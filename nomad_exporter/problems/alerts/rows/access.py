@@ -12,7 +12,7 @@ from nomad_exporter.base.text import format_count
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.premises import Lack
-from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Topic
+from nomad_exporter.problems.alerts.row import CRITICAL, WARNING, AlertRow, AlertSubject, Topic
 from nomad_exporter.problems.alerts.rows.shared import (
     ASK_BEFORE_RESTART,
     LOOK_AT_REMEDY,
@@ -25,7 +25,6 @@ from nomad_exporter.problems.alerts.rows.shared import (
 from nomad_exporter.problems.alerts.texts import AlertFacts, Texts
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import Severity
 
 
 class _AccessFacts(AlertFacts):
@@ -162,25 +161,25 @@ def is_in_unreadable_region(problem: Problem, context: Context) -> bool:
 # fmt: off
 _CERTIFICATE = AlertRow(
     "NomadCertificateExpiring", Topic.AGENTS, [Kind.CERTIFICATE_EXPIRING], one_agent,
-    needs="agent with HTTPS", wait=wait_of(Kind.CERTIFICATE_EXPIRING),
+    needs="agent with HTTPS", severities=WARNING, wait=wait_of(Kind.CERTIFICATE_EXPIRING),
 )
 
 _EXPORTER_CERTIFICATE = AlertRow(
     "NomadExporterCertificateExpiring", Topic.AGENTS, [Kind.EXPORTER_CERTIFICATE_EXPIRING], _known_region,
-    needs="nothing else", wait=wait_of(Kind.EXPORTER_CERTIFICATE_EXPIRING), may_lose_region=True,
+    needs="nothing else", severities=WARNING, wait=wait_of(Kind.EXPORTER_CERTIFICATE_EXPIRING), may_lose_region=True,
 )
 
 OF_POLLS = (
     # The alert lasts until the alerts that it inhibits have ended.
     AlertRow(
         "NomadAllPollsFailing", Topic.AGENTS, [Kind.POLL_FAILING], _known_region,
-        needs="agent", severity=Severity.CRITICAL, texts=_ALL_POLLS_FAILING_TEXTS, only_if=is_in_unreadable_region,
+        needs="agent", severities=CRITICAL, texts=_ALL_POLLS_FAILING_TEXTS, only_if=is_in_unreadable_region,
         latest_end=120, premise=Lack.READY_AGENT, may_lose_region=True,
     ),
     AlertRow(
         "NomadPollFailing", Topic.AGENTS, [Kind.POLL_FAILING, *UNDISCOVERED], _failed_polls,
-        needs="agent", texts=_POLL_FAILING_TEXTS, only_if=_is_poll_of_live_agent, wait=wait_of(Kind.POLL_FAILING),
-        wait_at_start=120, may_lose_region=True,
+        needs="agent", severities=WARNING, texts=_POLL_FAILING_TEXTS, only_if=_is_poll_of_live_agent,
+        wait=wait_of(Kind.POLL_FAILING), wait_at_start=120, may_lose_region=True,
     ),
 )
 """The alerts about polls that fail, although the agents may be alive."""
@@ -188,15 +187,15 @@ OF_POLLS = (
 OF_SECURITY = (
     AlertRow(
         "NomadAclOff", Topic.AGENTS, [Kind.ACL_OFF], one_agent,
-        needs="agent", texts=_ACL_OFF_TEXTS, wait=wait_of(Kind.ACL_OFF),
+        needs="agent", severities=WARNING, texts=_ACL_OFF_TEXTS, wait=wait_of(Kind.ACL_OFF),
     ),
     _CERTIFICATE,
-    replace(_CERTIFICATE, severity=Severity.CRITICAL, only_if=_is_urgent),
+    replace(_CERTIFICATE, severities=CRITICAL, only_if=_is_urgent),
     _EXPORTER_CERTIFICATE,
-    replace(_EXPORTER_CERTIFICATE, severity=Severity.CRITICAL, only_if=_is_urgent),
+    replace(_EXPORTER_CERTIFICATE, severities=CRITICAL, only_if=_is_urgent),
     AlertRow(
         "NomadExporterTokenExpiring", Topic.AGENTS, [Kind.TOKEN_EXPIRING, Kind.JOBS_TOKEN_EXPIRING],
-        needs="nothing else", texts=_TOKEN_EXPIRING_TEXTS, wait=wait_of(Kind.TOKEN_EXPIRING),
+        needs="nothing else", severities=WARNING, texts=_TOKEN_EXPIRING_TEXTS, wait=wait_of(Kind.TOKEN_EXPIRING),
     ),
 )
 """The alerts about ACLs, certificates and tokens."""
@@ -204,19 +203,19 @@ OF_SECURITY = (
 OF_DISCOVERY = (
     AlertRow(
         "NomadDiscoveryFailing", Topic.AGENTS, [Kind.NOT_DISCOVERED, Kind.AGENTS_REFUSED], _empty_regions,
-        needs="discovery", severity=Severity.CRITICAL, texts=_NOT_DISCOVERED_TEXTS, wait=120, premise=Lack.LEADER,
+        needs="discovery", severities=CRITICAL, texts=_NOT_DISCOVERED_TEXTS, wait=120, premise=Lack.LEADER,
     ),
     AlertRow(
         "NomadDiscoveryFailing", Topic.AGENTS, UNDISCOVERED, _failing_regions,
-        needs="discovery", texts=_DISCOVERY_FAILING_TEXTS, wait=wait_of(Kind.DISCOVERY_FAILING),
+        needs="discovery", severities=WARNING, texts=_DISCOVERY_FAILING_TEXTS, wait=wait_of(Kind.DISCOVERY_FAILING),
     ),
     AlertRow(
         "NomadSeedsDown", Topic.AGENTS, [Kind.DISCOVERY_FAILING], _regions_without_seed,
-        needs="discovery", texts=_SEEDS_DOWN_TEXTS, wait=1200,
+        needs="discovery", severities=WARNING, texts=_SEEDS_DOWN_TEXTS, wait=1200,
     ),
     AlertRow(
         "NomadAgentsRefused", Topic.AGENTS, [Kind.AGENTS_REFUSED], _refusals,
-        needs="discovery", texts=_AGENTS_REFUSED_TEXTS, wait=wait_of(Kind.AGENTS_REFUSED),
+        needs="discovery", severities=WARNING, texts=_AGENTS_REFUSED_TEXTS, wait=wait_of(Kind.AGENTS_REFUSED),
     ),
 )
 """The alerts about agents that discovery misses or refuses."""

@@ -13,7 +13,7 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import nomad_command
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.premises import Lack
-from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Causes, Topic
+from nomad_exporter.problems.alerts.row import CRITICAL, WARNING, AlertRow, AlertSubject, Causes, Topic
 from nomad_exporter.problems.alerts.rows.shared import (
     NO_WORKING_LEADER,
     SILENT,
@@ -24,7 +24,7 @@ from nomad_exporter.problems.alerts.texts import AlertFacts, Texts, list_names
 from nomad_exporter.problems.finders.nodes import MAINTENANCE_SECONDS, MAINTENANCE_SHARE, OUTAGE_SHARE, count_nodes
 from nomad_exporter.problems.kinds import MISSING_NODES, Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import Area, Severity
 
 _MANY_SHARE = 0.1
 """The share of missing clients above which there is a warning about them as a whole."""
@@ -108,11 +108,6 @@ def _one_driver(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     yield AlertSubject(problem.about.driver, {"driver": problem.about.driver}, part=problem.name)
 
 
-def all_clients(problem: Problem, context: Context) -> Iterator[AlertSubject]:
-    """Yield the clients of a region as a whole."""
-    yield AlertSubject()
-
-
 def _can_count_clients(context: Context, region: RegionKey) -> bool:
     """Return whether the exporter lists the nodes of a region, or polls several of its clients."""
     return context.can_see_nodes(region) or context.count_clients(region) > 1
@@ -181,6 +176,7 @@ def _missing_node(name: str, kind: Kind, *held_by: Causes) -> AlertRow:
         [kind],
         _one_node,
         needs="nodes",
+        severities=WARNING,
         fault=FaultyPart.CLIENTS,
         begins=is_confirmed_without_hanging_leader,
         lasts=until_all_clear,
@@ -192,29 +188,32 @@ def _missing_node(name: str, kind: Kind, *held_by: Causes) -> AlertRow:
 OF_CLIENTS = (
     _missing_node("NomadNodeDown", Kind.NODE_LOST),
     _missing_node("NomadNodeDisconnected", Kind.NODE_DISCONNECTED, Causes(("NomadNodeDown",), same=("agent",))),
+    # The alert takes all problems of agents as its occasion, even those of servers.
     AlertRow(
-        "NomadClientsNotReady", Topic.NODES, _MISSING_CLIENTS, all_clients,
-        needs="nodes or agent", severity=Severity.CRITICAL, texts=_CLIENTS_NOT_READY_TEXTS, fault=FaultyPart.CLIENTS,
+        "NomadClientsNotReady", Topic.NODES, _MISSING_CLIENTS,
+        needs="nodes or agent", severities=CRITICAL, texts=_CLIENTS_NOT_READY_TEXTS, fault=FaultyPart.CLIENTS,
         only_if=are_most_clients_missing, begins=are_most_losses_confirmed, lasts=_are_most_losses_uncleared,
-        held_by=[NO_WORKING_LEADER], premise=Lack.LEADER, can_see=_can_count_clients,
+        held_by=[NO_WORKING_LEADER], premise=Lack.LEADER, can_see=_can_count_clients, pages_only_for=Area.CLIENTS,
     ),
     AlertRow(
-        "NomadClientsNotReady", Topic.NODES, _MISSING_CLIENTS, all_clients,
-        needs="nodes or agent", texts=_CLIENTS_NOT_READY_TEXTS, fault=FaultyPart.CLIENTS,
+        "NomadClientsNotReady", Topic.NODES, _MISSING_CLIENTS,
+        needs="nodes or agent", severities=WARNING, texts=_CLIENTS_NOT_READY_TEXTS, fault=FaultyPart.CLIENTS,
         only_if=_are_many_clients_missing, wait=600, lasts=are_most_clients_missing,
         held_by=[NO_WORKING_LEADER, _ANY_CLIENT], premise=Lack.LEADER, can_see=_can_count_clients,
     ),
     AlertRow(
         "NomadClientsIneligible", Topic.NODES, [Kind.NODE_INELIGIBLE, Kind.NODE_DRAINING],
-        needs="nodes", texts=_CLIENTS_INELIGIBLE_TEXTS, only_if=_is_half_in_maintenance, wait=MAINTENANCE_SECONDS,
+        needs="nodes", severities=WARNING, texts=_CLIENTS_INELIGIBLE_TEXTS, only_if=_is_half_in_maintenance,
+        wait=MAINTENANCE_SECONDS,
     ),
     AlertRow(
         "NomadDriverUnhealthy", Topic.NODES, [Kind.DRIVER_UNHEALTHY], _one_driver,
-        needs="nodes", texts=_DRIVER_UNHEALTHY_TEXTS, fault=FaultyPart.DRIVERS, lasts=until_all_clear,
+        needs="nodes", severities=WARNING, texts=_DRIVER_UNHEALTHY_TEXTS, fault=FaultyPart.DRIVERS,
+        lasts=until_all_clear,
     ),
     AlertRow(
         "NomadNodeFailing", Topic.JOBS, [Kind.NODE_FAILING], _one_node,
-        needs="nodes and jobs", fault=FaultyPart.CLIENTS, lasts=until_all_clear,
+        needs="nodes and jobs", severities=WARNING, fault=FaultyPart.CLIENTS, lasts=until_all_clear,
     ),
 )
 """The alerts about single nodes, and about the clients of a region as a whole."""

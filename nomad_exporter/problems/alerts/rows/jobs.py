@@ -11,7 +11,17 @@ from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.jobs.read.model import DeploymentStatus
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.premises import Lack
-from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Causes, Condition, Topic
+from nomad_exporter.problems.alerts.row import (
+    CRITICAL,
+    WARNING,
+    WARNING_OR_CRITICAL,
+    AlertRow,
+    AlertSubject,
+    Causes,
+    Condition,
+    Topic,
+    always,
+)
 from nomad_exporter.problems.alerts.rows.shared import (
     LOOK_AT_REMEDY,
     NO_WORKING_LEADER,
@@ -62,7 +72,7 @@ def _unread_jobs(problem: Problem, context: Context) -> Iterator[AlertSubject]:
         yield AlertSubject()
 
 
-def one_job(problem: Problem, context: Context) -> Iterator[AlertSubject]:
+def _one_job(problem: Problem, context: Context) -> Iterator[AlertSubject]:
     """Yield the job that a problem is about, with its severity, the part that is at fault, and its meta."""
     key = problem.about.job_key
     if key is None:
@@ -91,10 +101,26 @@ def _has_failed_deployment(problem: Problem, context: Context) -> bool:
     return deployment is not None and deployment.status in (DeploymentStatus.FAILED, DeploymentStatus.ROLLED_BACK)
 
 
-def _job(name: str, *kinds: Kind, lasts: Condition = until_all_clear, held_by: Sequence[Causes] = ()) -> AlertRow:
-    """Return a row whose alert is critical for the jobs that are marked as critical."""
+def _job(
+    name: str,
+    *kinds: Kind,
+    severities: Sequence[str] = WARNING_OR_CRITICAL,
+    only_if: Condition = always,
+    lasts: Condition = until_all_clear,
+    held_by: Sequence[Causes] = (),
+) -> AlertRow:
+    """Return the row of an alert about one job. By default, it is critical for the jobs that are marked as critical."""
     return AlertRow(
-        name, Topic.JOBS, kinds, one_job, needs="jobs", has_critical_twin=True, lasts=lasts, held_by=held_by
+        name,
+        Topic.JOBS,
+        kinds,
+        _one_job,
+        needs="jobs",
+        severities=severities,
+        only_if=only_if,
+        lasts=lasts,
+        held_by=held_by,
+        is_about_job=True,
     )
 
 
@@ -110,11 +136,12 @@ _JOB_LACKS_ALLOCATIONS = _of_same_job(*_JOB_RUNS_NOWHERE.names, "NomadJobDegrade
 OF_SERVICES = (
     AlertRow(
         "NomadSchedulingStalled", Topic.JOBS, [Kind.SCHEDULING_STALLED],
-        needs="jobs", fault=FaultyPart.SCHEDULER, lasts=until_all_clear, held_by=[NO_WORKING_LEADER],
+        needs="jobs", severities=WARNING, fault=FaultyPart.SCHEDULER, lasts=until_all_clear,
+        held_by=[NO_WORKING_LEADER],
     ),
     AlertRow(
         "NomadDependencyFailing", Topic.JOBS, DEPENDENCIES, _one_dependency,
-        needs="jobs", lasts=until_all_clear,
+        needs="jobs", severities=WARNING, lasts=until_all_clear,
     ),
     # A job that does not start and then fails has one fault.
     _job(
@@ -127,10 +154,10 @@ OF_SERVICES = (
     ),
     _job("NomadJobDegraded", Kind.JOB_DEGRADED, held_by=[_JOB_RUNS_NOWHERE]),
     _job("NomadJobUnplaceable", Kind.JOB_UNPLACEABLE, held_by=[_JOB_LACKS_ALLOCATIONS]),
-    AlertRow(
-        "NomadDeploymentFailed", Topic.JOBS, [*_FAILED_DEPLOYMENTS, *_RUNS_NOWHERE, Kind.JOB_DEGRADED], one_job,
-        needs="jobs", has_critical_twin=True, only_if=_has_failed_deployment,
-        lasts=until_all_clear_of(*_FAILED_DEPLOYMENTS), held_by=[_JOB_LACKS_ALLOCATIONS],
+    _job(
+        "NomadDeploymentFailed", *_FAILED_DEPLOYMENTS, *_RUNS_NOWHERE, Kind.JOB_DEGRADED,
+        only_if=_has_failed_deployment, lasts=until_all_clear_of(*_FAILED_DEPLOYMENTS),
+        held_by=[_JOB_LACKS_ALLOCATIONS],
     ),
 )
 """The alerts about jobs that should run, and about what these jobs depend on."""
@@ -139,29 +166,23 @@ OF_RUNS = (
     _job("NomadPeriodicJobFailed", Kind.PERIODIC_JOB_FAILED),
     _job("NomadPeriodicJobOverdue", Kind.PERIODIC_JOB_OVERDUE),
     _job("NomadBatchJobFailed", Kind.BATCH_JOB_FAILED),
-    AlertRow(
-        "NomadCriticalJobStopped", Topic.JOBS, [Kind.CRITICAL_JOB_STOPPED], one_job,
-        needs="jobs", severity=Severity.CRITICAL, lasts=until_all_clear,
-    ),
+    _job("NomadCriticalJobStopped", Kind.CRITICAL_JOB_STOPPED, severities=CRITICAL),
     _job("NomadDeploymentStuck", Kind.DEPLOYMENT_STUCK, held_by=[_JOB_LACKS_ALLOCATIONS]),
-    AlertRow(
-        "NomadDeploymentAwaitsPromotion", Topic.JOBS, [Kind.DEPLOYMENT_WAITS], one_job,
-        needs="jobs", lasts=until_all_clear,
-    ),
+    _job("NomadDeploymentAwaitsPromotion", Kind.DEPLOYMENT_WAITS, severities=WARNING),
     AlertRow(
         "NomadNoRoomForLoss", Topic.ROOM, [Kind.NO_ROOM_FOR_CRITICAL_JOB],
-        needs="jobs", texts=_NO_ROOM_FOR_LOSS_TEXTS, lasts=until_all_clear,
+        needs="jobs", severities=WARNING, texts=_NO_ROOM_FOR_LOSS_TEXTS, lasts=until_all_clear,
     ),
     AlertRow(
         "NomadJobsIncomplete", Topic.JOBS, [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN],
-        needs="jobs", texts=_JOBS_INCOMPLETE_TEXTS, wait=900, held_by=[NO_WORKING_LEADER],
+        needs="jobs", severities=WARNING, texts=_JOBS_INCOMPLETE_TEXTS, wait=900, held_by=[NO_WORKING_LEADER],
     ),
 )
 """The alerts about runs, deployments and room, and about jobs that are read only in part."""
 
 JOBS_UNREAD = AlertRow(
     "NomadJobsUnread", Topic.SERVERS, [Kind.JOBS_UNREAD, Kind.POLL_FAILING], _unread_jobs,
-    needs="jobs", look_back="1d", only_if=_has_leader, wait=wait_of(Kind.JOBS_UNREAD), held_by=[NO_WORKING_LEADER],
-    premise=Lack.JOBS,
+    needs="jobs", severities=WARNING, look_back="1d", only_if=_has_leader, wait=wait_of(Kind.JOBS_UNREAD),
+    held_by=[NO_WORKING_LEADER], premise=Lack.JOBS,
 )
 # fmt: on

@@ -8,15 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from nomad_exporter.problems.alerts.context import Context
-from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Topic
+from nomad_exporter.problems.alerts.row import WARNING, AlertRow, AlertSubject, Topic
 from nomad_exporter.problems.alerts.rows.shared import LOOK_AT_REMEDY, UNDISCOVERED
 from nomad_exporter.problems.alerts.texts import Texts
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Severity
 
-VAGUE_KINDS = (Kind.CLUSTER_DEGRADED, Kind.CLUSTER_UNKNOWN, Kind.AGENT_UNKNOWN, Kind.NODES_UNREAD, *UNDISCOVERED)
-"""The kinds that say less than any alert about the servers or the polls of the same cluster."""
+_VAGUE_KINDS = (Kind.CLUSTER_DEGRADED, Kind.CLUSTER_UNKNOWN, Kind.AGENT_UNKNOWN, Kind.NODES_UNREAD, *UNDISCOVERED)
 
 _TEXTS = Texts(description=LOOK_AT_REMEDY)
 
@@ -40,9 +39,10 @@ def until_worse_symptom_is_confirmed(problem: Problem, context: Context) -> bool
 # fmt: off
 OTHER_PROBLEM = AlertRow(
     "NomadOtherProblem", Topic.AGENTS,
-    [*VAGUE_KINDS, Kind.AGENT_NOT_READY, Kind.NODE_UNKNOWN, Kind.NODE_ID_SHARED, Kind.DISCOVERY_IGNORED],
+    [*_VAGUE_KINDS, Kind.AGENT_NOT_READY, Kind.NODE_UNKNOWN, Kind.NODE_ID_SHARED, Kind.DISCOVERY_IGNORED],
     _kind_of_problem,
-    needs="nothing else", texts=_TEXTS, wait=600, begins=_is_confirmed, lasts=until_worse_symptom_is_confirmed,
+    needs="nothing else", severities=WARNING, texts=_TEXTS, wait=600, begins=_is_confirmed,
+    lasts=until_worse_symptom_is_confirmed, is_fallback=True, vague_kinds=_VAGUE_KINDS,
 )
 """The alert waits, because most of its problems get an alert that says more."""
 # fmt: on

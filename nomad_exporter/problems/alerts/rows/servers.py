@@ -16,7 +16,16 @@ from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.output.reports.remedy import nomad_command
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.premises import Lack
-from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Beginning, Causes, Topic, can_always_see
+from nomad_exporter.problems.alerts.row import (
+    CRITICAL,
+    WARNING,
+    AlertRow,
+    AlertSubject,
+    Beginning,
+    Causes,
+    Topic,
+    can_always_see,
+)
 from nomad_exporter.problems.alerts.rows.shared import (
     ASK_BEFORE_RESTART,
     NO_LEADER,
@@ -28,9 +37,9 @@ from nomad_exporter.problems.alerts.rows.shared import (
     wait_of,
 )
 from nomad_exporter.problems.alerts.texts import AlertFacts, Texts, list_names
+from nomad_exporter.problems.finders.servers import FLAPPING_SECONDS
 from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import Severity
 
 REJOIN_SECONDS = 30.0
 """How long a restarted server may lack its leader or its vote, although its earlier problem is still confirmed."""
@@ -301,7 +310,7 @@ def _outage(name: str, kind: Kind, begins: Beginning, texts: Texts, *held_by: Ca
         Topic.SERVERS,
         OUTAGES,
         needs="servers",
-        severity=Severity.CRITICAL,
+        severities=CRITICAL,
         texts=texts,
         fault=FaultyPart.SERVERS,
         wait=wait_of(kind),
@@ -319,14 +328,14 @@ OF_OUTAGES = (
     # The exporter has started during an outage, and does not know that its silent agents are servers.
     AlertRow(
         "NomadQuorumLost", Topic.SERVERS, [Kind.AGENT_SILENT], _unknown_servers,
-        needs="servers", severity=Severity.CRITICAL, texts=_NEVER_ANSWERED_TEXTS, fault=FaultyPart.SERVERS, wait=120,
+        needs="servers", severities=CRITICAL, texts=_NEVER_ANSWERED_TEXTS, fault=FaultyPart.SERVERS, wait=120,
         lasts=_awaits_alert_about_outage, premise=Lack.READY_AGENT, may_lose_region=True, can_see=can_always_see,
     ),
     _outage("NomadNoLeader", Kind.NO_LEADER, _is_leaderless, _NO_LEADER_TEXTS, Causes(("NomadQuorumLost",))),
     _outage("NomadLeaderHangs", Kind.LEADER_HANGS, _has_kept_hanging, _LEADER_HANGS_TEXTS),
     AlertRow(
         "NomadTwoLeaders", Topic.SERVERS, [Kind.SERVERS_CONFLICT],
-        needs="servers", severity=Severity.CRITICAL, texts=_TWO_LEADERS_TEXTS, only_if=_has_two_leaders,
+        needs="servers", severities=CRITICAL, texts=_TWO_LEADERS_TEXTS, only_if=_has_two_leaders,
         wait=wait_of(Kind.SERVERS_CONFLICT), latest_end=120,
     ),
 )
@@ -335,39 +344,40 @@ OF_OUTAGES = (
 OF_REGIONS = (
     AlertRow(
         "NomadConflictingViews", Topic.SERVERS, [Kind.SERVERS_CONFLICT],
-        needs="servers", texts=_CONFLICTING_VIEWS_TEXTS, wait=wait_of(Kind.SERVERS_CONFLICT),
+        needs="servers", severities=WARNING, texts=_CONFLICTING_VIEWS_TEXTS, wait=wait_of(Kind.SERVERS_CONFLICT),
         begins=_has_no_second_leader, held_by=[Causes(("NomadTwoLeaders",))],
     ),
     # The alert lasts until the next election, because this fault keeps returning.
     AlertRow(
         "NomadLeaderFlapping", Topic.SERVERS, [Kind.LEADER_FLAPPING],
-        needs="servers", texts=_LEADER_FLAPPING_TEXTS, wait=wait_of(Kind.LEADER_FLAPPING), latest_end=600,
-        held_by=[NO_LEADER],
+        needs="servers", severities=WARNING, texts=_LEADER_FLAPPING_TEXTS, wait=wait_of(Kind.LEADER_FLAPPING),
+        latest_end=600, held_by=[NO_LEADER], counts_over=FLAPPING_SECONDS,
     ),
     AlertRow(
         "NomadNoFailureTolerance", Topic.SERVERS, [Kind.NO_TOLERANCE],
-        needs="servers", texts=_NO_FAILURE_TOLERANCE_TEXTS, fault=FaultyPart.SERVERS, wait=1200,
+        needs="servers", severities=WARNING, texts=_NO_FAILURE_TOLERANCE_TEXTS, fault=FaultyPart.SERVERS, wait=1200,
         held_by=[NO_LEADER, _ANY_SERVER], can_see=_can_count_voters,
     ),
     AlertRow(
         "NomadVotersMissing", Topic.SERVERS, [Kind.VOTERS_MISSING],
-        needs="servers", texts=_VOTERS_MISSING_TEXTS, fault=FaultyPart.SERVERS, wait=wait_of(Kind.VOTERS_MISSING),
-        wait_at_start=240, begins=_has_had_its_own_wait, held_by=[NO_LEADER, _ANY_SERVER],
-    ),
-    AlertRow(
-        "NomadServerFailed", Topic.SERVERS, [Kind.SERVERS_FAILED], _failed_members,
-        needs="servers", texts=_SERVER_FAILED_TEXTS, fault=FaultyPart.SERVERS, wait=wait_of(Kind.SERVERS_FAILED),
-        held_by=[NO_LEADER, _SAME_SERVER], can_see=Context.has_leader,
-    ),
-    AlertRow(
-        "NomadServersNotConverging", Topic.SERVERS, [Kind.GOSSIP_DIVERGES],
-        needs="servers", texts=_NOT_CONVERGING_TEXTS, fault=FaultyPart.SERVERS, wait=wait_of(Kind.GOSSIP_DIVERGES),
+        needs="servers", severities=WARNING, texts=_VOTERS_MISSING_TEXTS, fault=FaultyPart.SERVERS,
+        wait=wait_of(Kind.VOTERS_MISSING), wait_at_start=240, begins=_has_had_its_own_wait,
         held_by=[NO_LEADER, _ANY_SERVER],
     ),
     AlertRow(
+        "NomadServerFailed", Topic.SERVERS, [Kind.SERVERS_FAILED], _failed_members,
+        needs="servers", severities=WARNING, texts=_SERVER_FAILED_TEXTS, fault=FaultyPart.SERVERS,
+        wait=wait_of(Kind.SERVERS_FAILED), held_by=[NO_LEADER, _SAME_SERVER], can_see=Context.has_leader,
+    ),
+    AlertRow(
+        "NomadServersNotConverging", Topic.SERVERS, [Kind.GOSSIP_DIVERGES],
+        needs="servers", severities=WARNING, texts=_NOT_CONVERGING_TEXTS, fault=FaultyPart.SERVERS,
+        wait=wait_of(Kind.GOSSIP_DIVERGES), held_by=[NO_LEADER, _ANY_SERVER],
+    ),
+    AlertRow(
         "NomadRegionLost", Topic.SERVERS, [Kind.REGION_LOST], _lost_regions,
-        needs="servers of another region", texts=_REGION_LOST_TEXTS, wait=wait_of(Kind.REGION_LOST), wait_at_start=120,
-        can_see=Context.has_leader,
+        needs="servers of another region", severities=WARNING, texts=_REGION_LOST_TEXTS, wait=wait_of(Kind.REGION_LOST),
+        wait_at_start=120, can_see=Context.has_leader,
     ),
 )
 """The warnings about the servers of a region as a whole."""
@@ -375,24 +385,24 @@ OF_REGIONS = (
 OF_SINGLE_SERVERS = (
     AlertRow(
         "NomadLeaderContactLost", Topic.AGENTS, [Kind.AGENT_NOT_READY], one_agent,
-        needs="servers", texts=_LEADER_CONTACT_LOST_TEXTS, fault=FaultyPart.SERVERS, only_if=_lacks_leader_or_vote,
-        begins=_is_confirmed_without_outage, lasts=until_all_clear, held_by=[NO_LEADER],
+        needs="servers", severities=WARNING, texts=_LEADER_CONTACT_LOST_TEXTS, fault=FaultyPart.SERVERS,
+        only_if=_lacks_leader_or_vote, begins=_is_confirmed_without_outage, lasts=until_all_clear, held_by=[NO_LEADER],
         can_see=Context.can_see_servers,
     ),
     AlertRow(
         "NomadApplyLag", Topic.AGENTS, [Kind.AGENT_NOT_READY], one_agent,
-        needs="servers", texts=_APPLY_LAG_TEXTS, fault=FaultyPart.SERVERS, only_if=_lags,
+        needs="servers", severities=WARNING, texts=_APPLY_LAG_TEXTS, fault=FaultyPart.SERVERS, only_if=_lags,
         begins=is_confirmed_without_hanging_leader, lasts=until_all_clear, held_by=[NO_LEADER],
         can_see=Context.can_see_servers,
     ),
     AlertRow(
         "NomadGossipUnhealthy", Topic.AGENTS, [Kind.GOSSIP_UNHEALTHY], one_agent,
-        needs="agent", texts=_GOSSIP_UNHEALTHY_TEXTS, wait=wait_of(Kind.GOSSIP_UNHEALTHY),
+        needs="agent", severities=WARNING, texts=_GOSSIP_UNHEALTHY_TEXTS, wait=wait_of(Kind.GOSSIP_UNHEALTHY),
         held_by=[NO_LEADER, _SAME_SERVER], can_see=Context.can_see_servers,
     ),
     AlertRow(
         "NomadGossipEncryptionOff", Topic.AGENTS, [Kind.GOSSIP_UNENCRYPTED], one_agent,
-        needs="servers", texts=_GOSSIP_UNENCRYPTED_TEXTS, fault=FaultyPart.SERVERS,
+        needs="servers", severities=WARNING, texts=_GOSSIP_UNENCRYPTED_TEXTS, fault=FaultyPart.SERVERS,
         wait=wait_of(Kind.GOSSIP_UNENCRYPTED), can_see=Context.can_see_servers,
     ),
 )

@@ -11,10 +11,11 @@ from dataclasses import replace
 from nomad_exporter.base.text import format_count
 from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.nodes.judge.conditions import MISSING, RUNNING
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.premises import Lack
-from nomad_exporter.problems.alerts.row import AlertRow, AlertSubject, Topic
+from nomad_exporter.problems.alerts.row import WARNING, AlertRow, AlertSubject, Topic, always, never
 from nomad_exporter.problems.alerts.rows.shared import (
     ASK_BEFORE_RESTART,
     SILENT,
@@ -117,6 +118,11 @@ def _is_stopped_after_drain(problem: Problem, context: Context) -> bool:
     return node.node.is_drained and context.detection_of(problem.region).is_slow
 
 
+def _may_be_client(problem: Problem, context: Context) -> bool:
+    """Return whether a silent agent has never answered as a server."""
+    return not problem.about.member
+
+
 def _is_server(problem: Problem, context: Context) -> bool:
     return problem.kind is Kind.AGENT_SILENT and bool(problem.about.member or find_in_gossip(problem, context))
 
@@ -190,18 +196,26 @@ def _is_still_missed(problem: Problem, context: Context) -> bool:
 
 
 # fmt: off
-SERVER_NOT_LIVE = AlertRow(
+_SERVER_NOT_LIVE = AlertRow(
     "NomadAgentNotLive", Topic.AGENTS, [Kind.AGENT_SILENT], _silent_agent,
-    needs="agent", texts=_NOT_LIVE_TEXTS, only_if=_may_be_dead, begins=_has_stayed_silent, lasts=_is_still_missed,
-    premise=Lack.LEADER,
+    needs="agent", severities=WARNING, texts=_NOT_LIVE_TEXTS, only_if=_may_be_dead, begins=_has_stayed_silent,
+    lasts=_is_still_missed, premise=Lack.LEADER, reports_death_of=Role.SERVER, may_hide_death=_may_be_client,
 )
 
-CLIENT_NOT_LIVE = replace(SERVER_NOT_LIVE, kinds=[Kind.CLIENT_SILENT])
+_CLIENT_NOT_LIVE = replace(
+    _SERVER_NOT_LIVE,
+    kinds=[Kind.CLIENT_SILENT], reports_death_of=Role.CLIENT, may_hide_death=never,
+)
 """The same alert for a client. It is judged apart, because a missing voter is no reason to doubt a client."""
 
-CLIENTS_UNREACHABLE = AlertRow(
-    "NomadClientsUnreachable", Topic.AGENTS, [Kind.CLIENT_UNREACHABLE, *SILENT], _each_client,
-    needs="nodes and agent", texts=_CLIENTS_UNREACHABLE_TEXTS, only_if=_is_unreachable, wait=540,
-    begins=_would_be_lost_if_dead, can_see=Context.can_see_nodes,
+OF_DEAD_AGENTS = (_SERVER_NOT_LIVE, _CLIENT_NOT_LIVE)
+
+OF_UNREACHABLE_AGENTS = (
+    # After an outage, a dead client looks unreachable until the new leader has marked its node as down.
+    AlertRow(
+        "NomadClientsUnreachable", Topic.AGENTS, [Kind.CLIENT_UNREACHABLE, *SILENT], _each_client,
+        needs="nodes and agent", severities=WARNING, texts=_CLIENTS_UNREACHABLE_TEXTS, only_if=_is_unreachable,
+        wait=540, begins=_would_be_lost_if_dead, can_see=Context.can_see_nodes, may_hide_death=always,
+    ),
 )
 # fmt: on
