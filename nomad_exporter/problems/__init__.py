@@ -12,8 +12,7 @@ Beside these steps, ``watch/`` logs how the verdicts change, and keeps their tim
 
 To add a problem with its alert, copy ``NomadAclOff`` and its kind ``ACL_OFF`` in each of these steps:
 
-1. Add the kind to ``kinds.py``. If everything still works despite the problem, set ``is_risk=True``, or else its alert
-   silences ``NomadOtherProblem``.
+1. Add the kind's row to ``kinds.py``. It names the alert, and ``traits.py`` explains its other columns.
 2. Find the problem in a module that ``finders/all_problems.py`` lists, and test it with ``problems_of``.
 3. If a healthy client can have the problem, test that case, and change ``profile_of`` in
    ``situation/healthy_clients.py``. The exporter inspects only one client of each profile. So return ``None`` for a

@@ -42,6 +42,29 @@ class SymptomGroup(Enum):
     """The kind shares its symptom group with no other kind."""
 
 
+class Impact(Enum):
+    """What a problem means for its subject, or for what the exporter can tell."""
+
+    DOWN = auto()
+    """The subject does not work at all, or does not respond. The time with this problem counts as its downtime."""
+
+    PARTIAL = auto()
+    """The subject works at least in part, and the exporter still sees most of its area."""
+
+    RISK = auto()
+    """The problem only warns of harm to come, as a certificate that will expire does.
+
+    A risk explains no other problem. Any other alert about servers keeps ``NomadOtherProblem`` from reporting the vague
+    problems of the same cluster.
+    """
+
+    BLIND = auto()
+    """The exporter sees nothing of a whole area, so that any fault there would go unnoticed."""
+
+    NOT_MONITORED = auto()
+    """The notice limits what "nothing is wrong" means. Whoever reassures must mention it."""
+
+
 BY_EVIDENCE = None
 """The wait of a kind whose finder decides from the evidence whether a problem is confirmed."""
 
@@ -76,11 +99,11 @@ class KindRow(NamedTuple):
     normal_starts: float
     """How often normal work can start this problem within ``STARTS_WINDOW``. ``recurrence.py`` counts the starts."""
 
-    is_risk: bool
-    """Whether the problem only warns of harm to come, as a certificate that will expire does.
+    impact: Impact
+    alert: str | None
+    """The alert that usually reports the problem, and whose runbook explains it. None if the ``wait`` is ``NEVER``.
 
-    A risk explains no other problem. Any other alert about servers keeps ``NomadOtherProblem`` from reporting the vague
-    problems of the same cluster.
+    Further alerts can list the kind. ``alerts/table.py`` checks at import that this alert does.
     """
 
     of_one: str

@@ -13,7 +13,7 @@ from nomad_exporter.problems.alerts.table import ALERTS, FALLBACKS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.selection import causes_of_region
-from nomad_exporter.problems.traits import NEVER, Area, Severity
+from nomad_exporter.problems.traits import NEVER, Area, Impact, Severity
 
 _ROWS_BY_KIND = {kind: [row for row in ALERTS if kind in row.kinds] for kind in Kind}
 
@@ -85,8 +85,8 @@ def _left_over(
     reported = [alert.problem for key, alert in before.items() if alert.has_begun and not key.row.is_fallback]
     implying = [problem.cause for problem in with_alert if problem.is_implied and problem.cause]
     covered = {problem.symptom_group_key for problem in (*with_alert, *implying, *reported)}
-    faults = [problem for problem in reported if Area.SERVERS in problem.areas and not problem.kind.value.is_risk]
-    explained_clusters = {problem.region.cluster for problem in faults}
+    faults = [problem for problem in reported if problem.kind.value.impact is not Impact.RISK]
+    explained_clusters = {problem.region.cluster for problem in faults if Area.SERVERS in problem.areas}
     # The rules raise the alert about a stalled exporter themselves, because such an exporter may judge nothing.
     explained_clusters |= {each.region.cluster for each in problems if each.reason is VerdictReason.EXPORTER_STALLED}
     for problem in problems:

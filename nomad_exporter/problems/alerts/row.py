@@ -190,6 +190,8 @@ class AlertRow(RuleRow):
     """The kinds of a fallback that say less than any alert about the servers or the polls of the same cluster."""
 
     def __post_init__(self) -> None:
+        if not self.severities:
+            raise ValueError(f"{self.name} must have a severity (got none)")
         if not self.kinds:
             raise ValueError(f"{self.name} must have a kind (got none)")
         for kind in self.kinds:

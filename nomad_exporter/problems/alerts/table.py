@@ -5,8 +5,12 @@ The rows of the alerts that the exporter judges are in ``rows/``. This module pu
 
 from __future__ import annotations
 
-from nomad_exporter.problems.alerts.row import CRITICAL, WARNING, WARNING_OR_CRITICAL, Needs, RuleRow
+from collections.abc import Sequence
+
+from nomad_exporter.problems.alerts.row import CRITICAL, WARNING, WARNING_OR_CRITICAL, AlertRow, Needs, RuleRow
 from nomad_exporter.problems.alerts.rows import access, clients, jobs, other_problems, servers, silent_agents
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.traits import NEVER
 
 OF_OUTAGES = servers.OF_OUTAGES
 OF_SERVERS = (*servers.OF_REGIONS, *silent_agents.OF_DEAD_AGENTS, *servers.OF_SINGLE_SERVERS)
@@ -54,3 +58,22 @@ ALL_ROWS = (*JUDGED_BY_EXPORTER, *JUDGED_BY_PROMETHEUS)
 
 LOOK_BACKS = {row.name: row.look_back for row in ALL_ROWS if row.look_back}
 """The ``look_back`` of each alert that has one. ``_side_effects.tpl`` of the Helm chart has a copy."""
+
+
+def check_kinds(rows: Sequence[RuleRow]) -> None:
+    """Raise ValueError unless each kind that can be confirmed names an alert whose row lists that kind.
+
+    If Prometheus judges the alert, its row lists no kinds, and only has to exist.
+    """
+    listed = {(row.name, kind) for row in rows if isinstance(row, AlertRow) for kind in row.kinds}
+    of_prometheus = {row.name for row in rows if not isinstance(row, AlertRow)}
+    for kind in Kind:
+        alert = kind.value.alert
+        if kind.value.wait == NEVER:
+            if alert is not None:
+                raise ValueError(f"the alert of {kind.name} must be None, because it is never confirmed (got {alert})")
+        elif (alert, kind) not in listed and alert not in of_prometheus:
+            raise ValueError(f"the alert of {kind.name} must have a row that lists this kind (got {alert})")
+
+
+check_kinds(ALL_ROWS)

@@ -7,11 +7,11 @@ from typing import NamedTuple
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.causes import Cause
-from nomad_exporter.problems.kinds import OUTAGES, SILENCES, Kind
+from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import Impact, Severity
 
-DOWN = frozenset({*OUTAGES, *SILENCES, Kind.CRITICAL_JOB_STOPPED, Kind.JOB_DOWN, Kind.JOB_STARTING})
+DOWN = frozenset(kind for kind in Kind if kind.value.impact is Impact.DOWN)
 """The kinds that make up a ``Downtime``."""
 
 
