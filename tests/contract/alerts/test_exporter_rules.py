@@ -12,7 +12,7 @@ from unittest.mock import patch
 import pytest
 
 from nomad_exporter.app.exporter import ReloadError
-from nomad_exporter.problems.record.recorder import Recorder
+from nomad_exporter.problems.recorder import Recorder
 from nomad_sim.api.acl import MANAGEMENT, Acl
 from tests.simulation.faults import killed, stalled
 from tests.simulation.lasting import (

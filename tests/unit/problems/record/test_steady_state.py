@@ -5,11 +5,11 @@ from dataclasses import fields, replace
 
 import pytest
 
+from nomad_exporter.problems import recorder
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.record import recorder
 from nomad_exporter.problems.record.ended import KEEP_SECONDS
 from nomad_exporter.problems.record.record import Record, first_record, next_step
-from nomad_exporter.problems.record.recorder import Recorder
+from nomad_exporter.problems.recorder import Recorder
 from nomad_exporter.problems.situation.situation import Situation
 from tests.support.pages import NOW
 from tests.unit.problems.record.recording import NOT_READY, SILENT, UNREAD, of_job, problem

@@ -7,9 +7,9 @@ import pytest
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
+from nomad_exporter.problems import recorder
 from nomad_exporter.problems.finders.all_problems import find_problems
-from nomad_exporter.problems.record import recorder
-from nomad_exporter.problems.record.recorder import MAX_DELAY, START_SECONDS, Recorder
+from nomad_exporter.problems.recorder import MAX_DELAY, START_SECONDS, Recorder
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from nomad_exporter.problems.situation.situation import whole_situation
 from tests.support.answers import agent
