@@ -382,7 +382,7 @@ class Exporter:
             ignored_discovery=config.ignored_discovery,
             failed_reloads=self.self_metrics.failed_reloads,
             web_chain=self._web_chain,
-            record_of=self._recorder.record,
+            record_of=self._recorder.newest,
             sections=self._sections,
             pacer=self._pacer if config.poll.long_intervals else None,
             pausing_polls=self._workers.pausing,

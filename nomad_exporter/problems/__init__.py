@@ -5,6 +5,10 @@
 3. ``record/`` follows the problems over time, and decides when each is confirmed and when it ends.
 4. ``alerts/`` decides which alerts the recorded problems raise, and words them.
 
+``recorder.py`` runs these steps on a schedule, and keeps the newest record together with its alerts. The record and the
+alerts each have their own waits, because the record confirms a cause together with its effects, and an alert sometimes
+must not follow.
+
 ``problem.py`` defines a problem, and ``kinds.py`` lists what can be wrong. ``metrics.py`` and ``report.py`` turn the
 record into the series behind the alerts, and into the answer of ``/health/problems``.
 

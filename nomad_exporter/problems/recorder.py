@@ -1,9 +1,10 @@
-"""The recorder: the one scheduled step that finds the problems, and the holder of their record."""
+"""The recorder: the one scheduled step that finds the problems, records them, and decides about their alerts."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
@@ -49,8 +50,18 @@ _REMEDY = Remedy(
 _WAIT = Remedy("Wait a few seconds.")
 
 
+class RecordWithAlerts(NamedTuple):
+    """A record, and the alerts that follow from that very record."""
+
+    record: Record
+    alerts: Alerts | None = None
+    """None until the first step has ended."""
+
+
 class Recorder:
-    """Keeps the newest record. Only one thread at a time may call ``step``, but any thread may call ``record``.
+    """Keeps the newest record with its alerts.
+
+    Only one thread at a time may call ``step``, but any thread may call ``newest``.
 
     ``knowledge`` returns the knowledge under the current configuration. ``log`` receives the events of each step.
     ``curl`` returns the command that gets a path of the exporter, for the texts of alerts.
@@ -69,8 +80,9 @@ class Recorder:
         self._log = log
         self._alert_speed = alert_speed
         self._curl = curl
-        self._record = first_record(clock())
-        self._steady_state = SteadyState((), self._record.at, 0.0)
+        record = first_record(clock())
+        self._newest = RecordWithAlerts(record)
+        self._steady_state = SteadyState((), record.at, 0.0)
         self._trouble = _NOT_YET
 
     def step(self) -> None:
@@ -79,7 +91,8 @@ class Recorder:
         The watch must have ticked just before, because it selects the clients that are worth a look.
         """
         now = self._clock()
-        if now.since(self._record.at) < _pause_after(self._record):
+        before = self._newest.record
+        if now.since(before.at) < _pause_after(before):
             return
         try:
             situation = reduced_situation(self._knowledge(), now)
@@ -88,7 +101,7 @@ class Recorder:
         except Exception:
             self._trouble = _FAILED
             raise
-        self._record = replace(step.record, alerts=alerts)
+        self._newest = RecordWithAlerts(step.record, alerts)
         self._trouble = ""
         events = step_events(step)
         if events:
@@ -96,15 +109,16 @@ class Recorder:
 
     def _next_step(self, situation: Situation) -> Step:
         now = situation.now
+        before, alerts = self._newest
         found = find_problems(situation, self._steady_state.found)
         if self._steady_state.lasts(found, now):
-            return Step(replace(self._record, at=now), confirmed=(), ended=())
-        step = next_step(self._record, found, now)
-        self._steady_state = find_steady_state(self._record, found, step.record)
+            return Step(replace(before, at=now), confirmed=(), ended=())
+        step = next_step(before, found, now, alerts.reported if alerts else ())
+        self._steady_state = find_steady_state(before, found, step.record)
         return step
 
     def _next_alerts(self, situation: Situation, record: Record) -> Alerts:
-        before = self._record.alerts or Alerts(started=record.at, at=record.at)
+        before = self._newest.alerts or Alerts(started=record.at, at=record.at)
         context = Context(
             situation, [*record.problems, *record.implied], record.all_clears, record.exported, self._curl
         )
@@ -113,21 +127,21 @@ class Recorder:
     @property
     def is_calm(self) -> bool:
         """Whether the last step has found no fault, and no all-clear is waiting."""
-        return not self._trouble and not self._record.exported
+        return not self._trouble and not self._newest.record.exported
 
-    def record(self, known: Knowledge, now: Instant) -> Record:
-        """Return the newest record. If that is missing or out of date, return a record that says so."""
+    def newest(self, known: Knowledge, now: Instant) -> RecordWithAlerts:
+        """Return the newest record with its alerts. If it is missing or out of date, return a record that says so."""
         trouble = self._trouble  # Read it first, because ``step`` clears it last.
-        record = self._record
+        record, alerts = self._newest
         if trouble != _FAILED and now.since(record.at) > MAX_DELAY + 2 * _pause_after(record):
             trouble = _LATE
         if trouble:
-            alerts = as_stalled(record.alerts) if record.alerts else None
-            return replace(_as_unknown(record, trouble, known, now), alerts=alerts)
+            stalled = as_stalled(alerts) if alerts else None
+            return RecordWithAlerts(_as_unknown(record, trouble, known, now), stalled)
         if _is_starting(record, known, now):
             # The start is no fault, so it gets no series.
-            return replace(_as_unknown(record, _NOT_YET, known, now), exported=record.exported)
-        return record
+            record = replace(_as_unknown(record, _NOT_YET, known, now), exported=record.exported)
+        return RecordWithAlerts(record, alerts)
 
 
 def _is_starting(record: Record, known: Knowledge, now: Instant) -> bool:

@@ -81,13 +81,13 @@ def _sections(site: Site, request: Request, now: Instant) -> Iterator[Section]:
         # Some clients of a large fleet have not been polled yet, so the numbers of clients would be too low.
         clusters = [replace(cluster, clients=None) for cluster in clusters]
     # Everything is taken from the stores first, so that a long scrape shows one moment.
-    record = site.record(now)
+    record, alerts = site.record_with_alerts(now)
     listings = _listings_of(site, clusters, now)
     yield from agent_sections(groups, clusters, now, max_age, site.sections)
     yield from region_sections(listings)
     yield from discovery_sections(site.discoveries, [entry.snapshot for entry in entries], site.sections)
     yield site.sections.render(PROBLEMS, record.exported)
-    yield from alert_sections(record.alerts, site.sections)
+    yield from alert_sections(alerts, site.sections)
 
 
 def _listings_of(site: Site, clusters: Iterable[ClusterState], now: Instant) -> list[RenderedListing]:

@@ -15,6 +15,7 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.events.event import DatedEvent
 from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.record.record import Record
+from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.regions.metrics import RenderedListing, render_listing
 from nomad_exporter.regions.store import RegionStore
@@ -40,8 +41,8 @@ class Site(Knowledge):
     """Requests a reload, whose future may raise ReloadError. None if reloading over HTTP is disabled."""
     recent_events: Callable[[], Sequence[DatedEvent]] = tuple
     """Returns the newest events of the event log, the oldest first."""
-    record_of: Callable[[Knowledge, Instant], Record]
-    """Returns the record of problems."""
+    record_of: Callable[[Knowledge, Instant], RecordWithAlerts]
+    """Returns the record of problems with its alerts."""
     sections: Sections = field(default_factory=Sections)
     """Keeps the lines about clusters, discovery, problems and alerts from one scrape to the next."""
     pacer: Pacer | None = None
@@ -62,6 +63,10 @@ class Site(Knowledge):
 
     def record(self, now: Instant) -> Record:
         """Return the record of problems. If the problems are not known, one of its problems says so."""
+        return self.record_with_alerts(now).record
+
+    def record_with_alerts(self, now: Instant) -> RecordWithAlerts:
+        """Return the record of problems, and the alerts of the same step."""
         return self.record_of(self, now)
 
     def is_polling(self, now: Instant) -> bool:

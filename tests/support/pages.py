@@ -25,6 +25,7 @@ from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.record.record import Record, first_record, next_step
+from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.situation import Situation as WholeSituation
 from nomad_exporter.problems.situation.situation import whole_situation
@@ -72,9 +73,9 @@ def site_of(
     return Site(store, thresholds or Thresholds(), self_metrics=SelfMetrics(), regions=regions, record_of=first_look)
 
 
-def first_look(known: Knowledge, now: Instant) -> Record:
-    """Return the record after a first step that has taken place just now."""
-    return record_of(whole_situation(known, now))
+def first_look(known: Knowledge, now: Instant) -> RecordWithAlerts:
+    """Return the record after a first step that has taken place just now. It has no alerts."""
+    return RecordWithAlerts(record_of(whole_situation(known, now)))
 
 
 def record_of(situation: WholeSituation) -> Record:

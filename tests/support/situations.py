@@ -15,6 +15,7 @@ from nomad_exporter.agents.judge.cluster import cluster_states
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.problem import ExportedProblem, Problem
+from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.problems.situation.cut_off_servers import advise_servers
 from nomad_exporter.problems.situation.healthy_clients import profile_of, select_agents_to_inspect
 from nomad_exporter.problems.situation.situation import Situation
@@ -94,4 +95,4 @@ def exported_of(fleet: Fleet | None = None, *, at: float | None = None, **fields
 
 def overview_of(fleet: Fleet | None = None, **fields: Any) -> Overview:
     situation = situation_of(fleet, **fields)
-    return build_overview(situation, record_of(situation))
+    return build_overview(situation, RecordWithAlerts(record_of(situation)))

@@ -1,17 +1,16 @@
 """The record of problems: what is wrong now, what is confirmed, and what has ended. Every output reads it.
 
 The record follows each fault from its first symptom to its last, so that a server which is first silent and then not
-ready has had one problem. All is pure, and ``recorder.py`` keeps the newest record.
+ready has had one problem. All is pure, and the recorder keeps the newest record.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.problems.alerts.lifecycle import Alerts
 from nomad_exporter.problems.finders.all_problems import worst_first
 from nomad_exporter.problems.kinds import BLIND, REBOOT, Kind
 from nomad_exporter.problems.problem import ExportedProblem, PendingAllClear, Problem, ProblemKey, SymptomGroupKey
@@ -48,9 +47,6 @@ class Record:
     exported: Sequence[ExportedProblem] = ()
     """The problems that ``/metrics`` exports, as ``all_exported`` returns them."""
 
-    alerts: Alerts | None = None
-    """The alerts that follow from the problems. The recorder adds them to each record."""
-
     first_look_began: Instant | None = None
     """When the exporter started. None as soon as it has seen everything once, or after ``FIRST_LOOK_SECONDS``."""
 
@@ -82,8 +78,13 @@ def first_record(now: Instant) -> Record:
     return Record(at=now, first_look_began=now)
 
 
-def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
-    """Return the record after the problems that the finders have ``found`` now."""
+def next_step(
+    before: Record, found: Sequence[Problem], now: Instant, reported: Container[SymptomGroupKey] = ()
+) -> Step:
+    """Return the record after the problems that the finders have ``found`` now.
+
+    ``reported`` has the faults of the record ``before`` about which an alert has begun.
+    """
     confirmed_keys = {problem.key for problem in before.problems if problem.is_confirmed}
     found = [_still_listed(problem) if problem.key in confirmed_keys else problem for problem in found]
     histories = follow(before.histories, found, confirmed_keys, now)
@@ -93,7 +94,7 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
     long_unread = {region for kind, region, *_ in confirmed_keys if kind is Kind.JOBS_UNREAD}
     ongoing_problems = {}
     confirmed = []
-    closed = _with_alerts(before)
+    closed = _note_reported(before, reported)
     for key, problem in _leading_problems(problems).items():
         ongoing = closed.get(key)
         if ongoing is None or is_superseded(ongoing, problem):
@@ -145,9 +146,8 @@ def _is_first_look_open(before: Record, problems: Iterable[Problem], now: Instan
     return any(problem.severity is Severity.UNKNOWN for problem in problems)
 
 
-def _with_alerts(record: Record) -> dict[SymptomGroupKey, OngoingProblem]:
-    """Return the ongoing problems of a record, and note in each whether an alert of that record reports it."""
-    reported = record.alerts.reported if record.alerts else frozenset()
+def _note_reported(record: Record, reported: Container[SymptomGroupKey]) -> dict[SymptomGroupKey, OngoingProblem]:
+    """Return the ongoing problems of a record, and note in each whether an alert reports it."""
     return {
         key: ongoing._replace(has_alerted=True) if key in reported and not ongoing.has_alerted else ongoing
         for key, ongoing in record.ongoing_problems.items()

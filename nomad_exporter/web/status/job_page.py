@@ -76,7 +76,7 @@ def build_job_page(
     """Build the page of a job. ``has_all_rows`` lists more of its ended problems."""
     judged = listed.judged
     job = judged.job
-    record = site.record(now)
+    record, alerts = site.record_with_alerts(now)
 
     def is_about_job(problem: Problem) -> bool:
         if problem.kind is Kind.PROBLEMS_UNKNOWN:
@@ -89,7 +89,7 @@ def build_job_page(
     own_problems += room_of_job(record.problems, listed.region, job.key, now)
     ended = [each for each in record.ended if is_about_job(each.problem)]
     options = {"has_several_regions": has_several_regions, "has_all_rows": has_all_rows}
-    faults, notices = faults_and_notices(own_problems, record.alerts, now, **options)
+    faults, notices = faults_and_notices(own_problems, alerts, now, **options)
     entity = about_job(listed.region, job.key)
     events = [dated for dated in site.recent_events() if entity in dated.event.entities]
     checks = {group.name: group for group in judged.checks.groups}

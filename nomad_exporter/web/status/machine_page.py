@@ -73,13 +73,13 @@ def build_machine_page(site: Site, machine: Machine, situation: Situation, *, ha
         arose_here = machine.node is not None and problem.arose_on == machine.node.judged.node.id
         return arose_here or is_about_machine(problem)
 
-    record = site.record(now)
+    record, alerts = site.record_with_alerts(now)
     problems = with_causes_and_effects(shown_problems(record, situation.jobs), is_shown)
     if machine.node:
         problems += room_of_clients(record.problems, {machine.node.judged.node.id}, now)
     ended = [each for each in record.ended if any(map(is_shown, each.problem.with_causes()))]
     options = {"has_several_regions": situation.has_several_regions, "has_all_rows": has_all_rows}
-    faults, notices = faults_and_notices(problems, record.alerts, now, **options)
+    faults, notices = faults_and_notices(problems, alerts, now, **options)
     names = Names(entry.snapshot for entry in site.store.entries())
     keys = [(machine.region.cluster, name) for name in machine.names]
     return MachinePage(

@@ -51,7 +51,7 @@ def build_namespace_page(
 ) -> NamespacePage:
     """Build the page of a namespace in the ``clusters`` to which the situation is limited, or else in all clusters."""
     now = situation.now
-    record = site.record(now)
+    record, alerts = site.record_with_alerts(now)
     selection = JobSelection(namespace=namespace)
 
     def is_in_clusters(problem: Problem) -> bool:
@@ -64,7 +64,7 @@ def build_namespace_page(
     problems = worst_first([*problems, *room_of_namespace(filter(is_in_clusters, record.problems), namespace, now)])
     ended = [each for each in record.ended if is_selected(each.problem)]
     options = {"has_several_regions": situation.has_several_regions, "has_all_rows": has_all_rows}
-    faults, notices = faults_and_notices(problems, record.alerts, now, **options)
+    faults, notices = faults_and_notices(problems, alerts, now, **options)
     jobs = find_jobs(situation.jobs, situation.fleet_state, namespace=namespace)
     tone, if_fine = _without_problem(situation, namespace, jobs)
     events = list(_events_of(namespace, clusters, site.recent_events()))

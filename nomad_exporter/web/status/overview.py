@@ -16,7 +16,7 @@ from nomad_exporter.problems.finders.all_problems import worst_first
 from nomad_exporter.problems.finders.room import room_of_clients
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.record import Record
+from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.problems.selection import IsSelected, only
 from nomad_exporter.problems.situation.region_timelines import job_statuses
 from nomad_exporter.problems.situation.situation import Situation, with_roles
@@ -74,19 +74,20 @@ class Overview:
 
 def build_overview(
     situation: Situation,
-    record: Record,
+    recorded: RecordWithAlerts,
     states: Collection[AgentState] = (),
     roles: frozenset[Role] = frozenset(),
     *,
     cluster_names: Collection[str] = (),
     has_all_rows: bool = False,
 ) -> Overview:
-    """Build the page about a situation, with those problems of the ``record`` that concern the situation.
+    """Build the page about a situation, with those ``recorded`` problems that concern the situation.
 
     ``cluster_names`` are the clusters to which the situation is limited, if it is.
     If ``roles`` are given, the other machines and the problems of their agents are left out. If ``states`` are given,
     only machines whose agents are in these states get a row. ``has_all_rows`` lists all machines, and more problems.
     """
+    record, alerts = recorded
     machines = find_machines(situation)
     if roles:
         # Join agents and nodes before filtering. Otherwise the node of a removed agent would get a row of its own.
@@ -102,7 +103,7 @@ def build_overview(
     ended = [each for each in record.ended if is_on_page(each.problem)]
     has_several_regions = situation.has_several_regions
     faults, notices = faults_and_notices(
-        problems, record.alerts, situation.now, has_several_regions=has_several_regions, has_all_rows=has_all_rows
+        problems, alerts, situation.now, has_several_regions=has_several_regions, has_all_rows=has_all_rows
     )
     clusters = cluster_rows(situation)
     first_jobs = find_jobs(situation.jobs, situation.fleet_state, MAX_ROWS)

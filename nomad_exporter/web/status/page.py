@@ -79,7 +79,7 @@ def _first_page(frame: PageFrame, site: Site, clusters: Collection[str]) -> Resp
     has_all_rows = "all" in request.query_params
     situation = _selected_situation(site, request, clusters, now)
     overview = build_overview(
-        situation, site.record(now), states, roles, cluster_names=clusters, has_all_rows=has_all_rows
+        situation, site.record_with_alerts(now), states, roles, cluster_names=clusters, has_all_rows=has_all_rows
     )
 
     named_agents = set()

@@ -36,7 +36,7 @@ class Recorded:
         self.state = FleetState()
         self.recorder = Recorder(lambda: self.site, lambda: self.now, lambda _: None)
         self.now = NOW
-        self.site = replace(site_of(self.store), fleet_state=lambda: self.state, record_of=self.recorder.record)
+        self.site = replace(site_of(self.store), fleet_state=lambda: self.state, record_of=self.recorder.newest)
 
     def tick(self):
         snapshots = [entry.snapshot for entry in self.store.entries()]

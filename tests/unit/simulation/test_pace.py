@@ -119,7 +119,7 @@ class Fleet:
 
     def alerts(self, name: str) -> set[str]:
         """Return the alerts about an agent that are due."""
-        due = map(dict, self.exporter.site.record(self.loop.clock()).alerts.due)
+        due = map(dict, self.exporter.site.record_with_alerts(self.loop.clock()).alerts.due)
         return {labels["alert"] for labels in due if labels.get("agent") == name}
 
     def probe(self, target: str) -> Response:
@@ -476,7 +476,7 @@ def test_rest_does_not_delay_the_alert_about_a_cut_off_client_that_the_servers_s
     cut_off(fleet.cluster, "c0")
 
     fleet.run(10 + 10 + 600 + TICK_SECONDS)  # The shortest TTL, the grace of the verdict, and the wait of the alert.
-    due = fleet.exporter.site.record(fleet.loop.clock()).alerts.due
+    due = fleet.exporter.site.record_with_alerts(fleet.loop.clock()).alerts.due
 
     assert [dict(labels)["alert"] for labels in due] == ["NomadOtherProblem"]
 

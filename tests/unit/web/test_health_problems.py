@@ -9,6 +9,7 @@ from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.record.record import Record, next_step
+from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.problems.report import MAX_EFFECTS, MAX_LISTED
 from nomad_exporter.problems.situation.situation import whole_situation
 from tests.support.answers import agent
@@ -25,7 +26,7 @@ def after_first_look(site, found=None):
     """Return the site of an exporter that has been running for long. By default, it finds the site's problems."""
     found = find_problems(whole_situation(site, NOW)) if found is None else found
     record = next_step(Record(at=NOW), found, NOW).record
-    return replace(site, record_of=lambda *_: record)
+    return replace(site, record_of=lambda *_: RecordWithAlerts(record))
 
 
 def ask(site, query=""):

@@ -9,6 +9,7 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.events.log import EventLog
+from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.problems.watch.watch import Watch
 from nomad_exporter.web.routes import ROUTES
 from nomad_exporter.web.self_metrics import SelfMetrics
@@ -37,7 +38,7 @@ class Ticked:
         self.watcher = Watcher(cluster=calm_cluster(clients=clients), listed=listed).run(2)
         self.now = self.watcher.now()
         record = record_of(situation_of())
-        self.site = replace(self.watcher.site, record_of=lambda *_: record)
+        self.site = replace(self.watcher.site, record_of=lambda *_: RecordWithAlerts(record))
         self.tick()
 
     def tick(self):

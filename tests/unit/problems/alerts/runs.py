@@ -48,7 +48,7 @@ class Run:
         found = [replace(problem, since=None) for problem in (*find_problems(situation), *more)]
         for pause in pauses:
             self.now += pause
-            record = self.record = next_step(replace(self.record, alerts=self.alerts), found, self.now).record
+            record = self.record = next_step(self.record, found, self.now, self.alerts.reported).record
             problems = [*record.problems, *record.implied]
             context = Context(replace(situation, now=self.now), problems, record.all_clears, record.exported)
             self.alerts = next_alerts(self.alerts, context)

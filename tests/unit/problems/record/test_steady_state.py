@@ -46,7 +46,7 @@ class Twins:
             self.now += seconds
             self.recorder.step()
             self.expected = next_step(self.expected, found, self.now).record
-            actual = self.recorder.record(None, self.now)
+            actual = self.recorder.newest(None, self.now).record
             for field in fields(Record):
                 assert getattr(actual, field.name) == getattr(self.expected, field.name), field.name
 

@@ -8,6 +8,7 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem
 from nomad_exporter.problems.record.ended import EndedProblem
 from nomad_exporter.problems.record.record import Record
+from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.web.status.ended_problems import MAX_CONFIRMED, MAX_UNCONFIRMED
 from tests.support.html_pages import html_of, rows_of, text_of
 from tests.support.pages import NOW, get, handle
@@ -24,7 +25,7 @@ def ended(problem, minutes_ago=60, minutes=10):
 
 def site_after(*problems):
     record = Record(at=NOW, ended=problems)
-    return replace(site_with(read(service())), record_of=lambda *_: record)
+    return replace(site_with(read(service())), record_of=lambda *_: RecordWithAlerts(record))
 
 
 def rows(site, target="/"):

@@ -15,6 +15,7 @@ from nomad_exporter.nodes.read.node import Drain
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.web.status.headline import headline, title
 from nomad_exporter.web.status.overview import build_overview
@@ -189,7 +190,7 @@ def test_several_clusters_without_problems_are_counted():
     [state] = situation.clusters
     situation = replace(situation, clusters=[state, replace(state, name="lab")])
 
-    assert build_overview(situation, record_of(situation)).headline.main == ("Both clusters work")
+    assert build_overview(situation, RecordWithAlerts(record_of(situation))).headline.main == ("Both clusters work")
 
 
 @pytest.mark.parametrize("kind", Kind)

@@ -11,6 +11,7 @@ from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nodes.read.node import Drain
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.web.status.machine_page import build_machine_page
 from nomad_exporter.web.status.machines import find_machines
@@ -175,7 +176,7 @@ def test_page_of_a_machine_shows_what_its_fault_causes():
 def test_page_of_a_machine_lists_the_problems_of_jobs_that_arose_there_and_keeps_its_tone():
     stack = Stack().add("here", "bad-entrypoint", on="c1").add("elsewhere", "bad-entrypoint", on="c2")
     stack.look()
-    site = replace(site_of(fleet()), record_of=lambda *_: stack.record)
+    site = replace(site_of(fleet()), record_of=lambda *_: RecordWithAlerts(stack.record))
 
     page = build_machine_page(site, find_machines(stack.situation)[0], stack.situation, has_all_rows=False)
 

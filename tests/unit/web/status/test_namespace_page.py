@@ -11,6 +11,7 @@ from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.output.events.event import DatedEvent, Event
 from nomad_exporter.problems.record.ended import EndedProblem
 from nomad_exporter.problems.record.record import Record
+from nomad_exporter.problems.recorder import RecordWithAlerts
 from tests.support.html_pages import html_of, links_in, names_in, rows_of, text_of
 from tests.support.node_lists import down, judged, node
 from tests.support.pages import NOW, get, handle
@@ -27,7 +28,7 @@ def text_at(site, target=TEAM):
 
 
 def site_that_has(**record):
-    return replace(SITE, record_of=lambda *_: Record(at=NOW, **record))
+    return replace(SITE, record_of=lambda *_: RecordWithAlerts(Record(at=NOW, **record)))
 
 
 @pytest.mark.parametrize("target", [TEAM, "/jobs?namespace=shop", "/search?namespace=shop&q=e"])

@@ -13,6 +13,7 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
+from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.problems.situation.situation import in_clusters, whole_situation
 from nomad_exporter.problems.situation.statuses import MachineStatus
 from nomad_exporter.web.status.overview import MAX_ROWS, Overview, build_overview
@@ -38,7 +39,7 @@ def overview_of(store: Store[Any], after: float = 0.0, *, has_all_rows: bool = F
         situation = in_clusters(situation, filters["clusters"])
     return build_overview(
         situation,
-        record,
+        RecordWithAlerts(record),
         filters.get("states", ()),
         filters.get("roles", frozenset()),
         cluster_names=filters.get("clusters", ()),

@@ -26,6 +26,7 @@ from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.output.events.event import DatedEvent
 from nomad_exporter.problems.record.record import first_record
+from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from nomad_exporter.web.status.recent_changes import MAX_CHANGES
 from tests.support.answers import agent
@@ -251,7 +252,7 @@ def test_refresh_is_a_parameter(target: str, seconds: str) -> None:
 
 @pytest.mark.parametrize(("target", "seconds"), [("/", "2"), ("/?refresh=1", "1"), ("/?refresh=off", "")])
 def test_page_that_is_ahead_of_the_record_asks_again_soon(target: str, seconds: str) -> None:
-    site = replace(site_of(mixed()), record_of=lambda *_: first_record(NOW))
+    site = replace(site_of(mixed()), record_of=lambda *_: RecordWithAlerts(first_record(NOW)))
 
     response = handle(site, get(target, accept=BROWSER), NOW)
 

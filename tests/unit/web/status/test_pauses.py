@@ -10,6 +10,7 @@ from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.record.record import first_record, next_step
+from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.web.status.overview import build_overview
 from tests.support.html_pages import html_of, text_of
 from tests.support.node_lists import REGION, down, judged, node
@@ -37,7 +38,7 @@ def record_after(broken, present):
 
 
 def overview_after(broken, present):
-    return build_overview(present, record_after(broken, present))
+    return build_overview(present, RecordWithAlerts(record_after(broken, present)))
 
 
 def test_job_that_runs_during_a_pause_is_not_called_down():
@@ -52,7 +53,7 @@ def test_job_that_runs_during_a_pause_is_not_called_down():
 
 def test_page_of_the_job_agrees():
     record = record_after(with_jobs(given_up()), with_jobs(service(PAYMENTS)))
-    site = replace(site_with(read(service(PAYMENTS))), record_of=lambda *_: record)
+    site = replace(site_with(read(service(PAYMENTS))), record_of=lambda *_: RecordWithAlerts(record))
 
     assert f"▲ {RUNS_NOW}" in text_of(html_of(site, "/?job=payments"))
 
