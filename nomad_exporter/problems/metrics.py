@@ -9,7 +9,7 @@ from nomad_exporter.base.text import truncate
 from nomad_exporter.output.metrics.family import Family, Samples
 from nomad_exporter.output.metrics.formats import Section
 from nomad_exporter.output.metrics.lines import Sections
-from nomad_exporter.problems.alerts.judgements import AlertJudgement
+from nomad_exporter.problems.alerts.coverage import Coverage
 from nomad_exporter.problems.alerts.lifecycle import Alerts
 from nomad_exporter.problems.problem import ExportedProblem
 from nomad_exporter.problems.record.exported import cause_label
@@ -102,8 +102,8 @@ def _texts(alerts: Alerts) -> Samples:
 
 
 def _judged(alerts: Alerts) -> Samples:
-    times = {**dict.fromkeys(alerts.judgements, alerts.at.wall), **alerts.last_clear}
-    return [(judgement, math.ceil(time)) for judgement, time in times.items()]
+    times = {**dict.fromkeys(alerts.coverages, alerts.at.wall), **alerts.last_clear}
+    return [(coverage, math.ceil(time)) for coverage, time in times.items()]
 
 
 def _refuted(alerts: Alerts) -> Samples:
@@ -145,7 +145,7 @@ JUDGED: Family[Alerts] = Family(
     "When the exporter last knew which alerts of a name are due, or that one alert is not.",
     "problems",
     _judged,
-    AlertJudgement._fields,
+    Coverage._fields,
 )
 
 REFUTED: Family[Alerts] = Family(

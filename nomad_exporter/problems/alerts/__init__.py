@@ -5,6 +5,6 @@ its predicates, and ``table.py`` puts them in order.
 
 The other modules read the columns, and know no particular alert.
 ``candidates.py`` applies the table to the present problems, and ``lifecycle.py`` decides when each alert begins and
-ends. ``symptoms.py`` finds the alerts that a cause holds back. ``judgements.py`` decides when the exporter may end the
+ends. ``symptoms.py`` finds the alerts that a cause holds back. ``coverage.py`` decides when the exporter may end the
 alerts of its predecessor or partner, and ``premises.py`` when a partner may keep an alert from beginning.
 """

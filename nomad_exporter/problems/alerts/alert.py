@@ -21,7 +21,7 @@ _JUDGED_BY = ("topic", "scope")
 
 
 class Aside(StrEnum):
-    """Why another exporter may need longer to judge an alert than others of its name. See ``judgements.py``."""
+    """Why another exporter may need longer to judge an alert than others of its name. See ``coverage.py``."""
 
     UNKNOWN_JOB = "unknown jobs"
     RECURRING = "recurring"

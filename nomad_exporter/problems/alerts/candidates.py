@@ -61,7 +61,7 @@ def find_reported(
 
 
 def _of_table(problems: Iterable[Problem], context: Context) -> Iterator[tuple[AlertKey, Candidate]]:
-    # Thousands of clients can share one alert, whose condition counts them all. So each alert is asked once.
+    # Thousands of clients can share one alert, whose predicate counts them all. So each alert is asked once.
     applies: dict[AlertKey, bool] = {}
     for problem in problems:
         for row in _ROWS_BY_KIND[problem.kind]:

@@ -1,4 +1,4 @@
-"""What the conditions of an alert can ask beside its own problem, such as whether the region has a leader."""
+"""What the predicates of an alert can ask beside its own problem, such as whether the region has a leader."""
 
 from __future__ import annotations
 

@@ -19,7 +19,7 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import NEVER, Area, Severity
 
-Condition = Callable[[Problem, Context], bool]
+Predicate = Callable[[Problem, Context], bool]
 
 Beginning = Callable[[Problem, Context, float], bool]
 """Returns whether an alert begins. The number is the seconds for which its subject has had such a problem."""
@@ -144,7 +144,7 @@ class AlertRow(RuleRow):
     fault: str = ""
     """The label ``nomad_fault``, unless the subject has its own."""
 
-    only_if: Condition = always
+    only_if: Predicate = always
     """Which problems of these kinds the alert is about. The answer must be equal for all problems of one subject."""
 
     begins: Beginning | None = None
@@ -153,8 +153,8 @@ class AlertRow(RuleRow):
     wait_at_start: float | None = None
     """A shorter ``wait`` for a fault that a new exporter finds at once, because the fault is probably older."""
 
-    lasts: Condition = never
-    """Whether the alert lasts although it has no problem now. The condition gets the last problem."""
+    lasts: Predicate = never
+    """Whether the alert lasts although it has no problem now. The predicate gets the last problem."""
 
     held_by: Sequence[Causes] = ()
     """The alert does not begin while one of these alerts is due. None of them may have a lower severity."""
@@ -177,7 +177,7 @@ class AlertRow(RuleRow):
     reports_death_of: Role | None = None
     """The role of the agents that the alert reports as dead, if that is what it is about."""
 
-    may_hide_death: Condition = never
+    may_hide_death: Predicate = never
     """Whether a predecessor may have reported the subject as a dead agent of any role, while this alert still waits."""
 
     counts_over: float = 0.0

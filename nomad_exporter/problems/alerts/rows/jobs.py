@@ -18,7 +18,7 @@ from nomad_exporter.problems.alerts.row import (
     AlertRow,
     AlertSubject,
     Causes,
-    Condition,
+    Predicate,
     Topic,
     always,
 )
@@ -105,8 +105,8 @@ def _job(
     name: str,
     *kinds: Kind,
     severities: Sequence[str] = WARNING_OR_CRITICAL,
-    only_if: Condition = always,
-    lasts: Condition = until_all_clear,
+    only_if: Predicate = always,
+    lasts: Predicate = until_all_clear,
     held_by: Sequence[Causes] = (),
 ) -> AlertRow:
     """Return the row of an alert about one job. By default, it is critical for the jobs that are marked as critical."""

@@ -12,7 +12,7 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources import MEMBERS
 from nomad_exporter.problems.alerts.context import Context
-from nomad_exporter.problems.alerts.row import AlertSubject, Causes, Condition
+from nomad_exporter.problems.alerts.row import AlertSubject, Causes, Predicate
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 
@@ -59,8 +59,8 @@ def find_in_gossip(problem: Problem, context: Context) -> Member | None:
     return guess_member(snapshot.agent, [member for member in members if member.name not in of_other_agents])
 
 
-def until_all_clear_of(*kinds: Kind) -> Condition:
-    """Return the condition that the subject of a problem awaits the all-clear for one of these kinds."""
+def until_all_clear_of(*kinds: Kind) -> Predicate:
+    """Return the predicate that the subject of a problem awaits the all-clear for one of these kinds."""
 
     def is_uncleared(problem: Problem, context: Context) -> bool:
         return any(until_all_clear(problem.as_kind(kind), context) for kind in kinds)

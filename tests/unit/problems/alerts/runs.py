@@ -78,12 +78,12 @@ class Run:
     @property
     def judged(self):
         """The judged alerts. For NomadAgentNotLive, that is the alert about servers."""
-        return {judgement.alert for judgement in self.usual_judgements if not judgement.scope.endswith(", clients")}
+        return {coverage.alert for coverage in self.usual_coverages if not coverage.scope.endswith(", clients")}
 
     @property
-    def usual_judgements(self):
-        """The judgements, without those about the alerts that were set aside."""
-        return [judgement for judgement in self.alerts.judgements if judgement.topic in set(Topic)]
+    def usual_coverages(self):
+        """The coverages, without those about the alerts that were set aside."""
+        return [coverage for coverage in self.alerts.coverages if coverage.topic in set(Topic)]
 
     @property
     def due_lines(self):

@@ -95,7 +95,7 @@ def of_job(kind, name="web"):
 
 
 def scopes_of(alert, run):
-    return {judgement.scope for judgement in run.alerts.judgements if judgement.alert == alert}
+    return {coverage.scope for coverage in run.alerts.coverages if coverage.alert == alert}
 
 
 def test_job_holds_back_only_its_own_alerts():
@@ -127,7 +127,7 @@ def test_successor_ends_the_symptom_of_a_repaired_job_although_it_holds_back_tha
     successor = settled(WITH_JOBS, *web, *api)
 
     def is_ended():
-        return claim in {(judgement.id, judgement.scope) for judgement in successor.alerts.last_clear}
+        return claim in {(coverage.id, coverage.scope) for coverage in successor.alerts.last_clear}
 
     successor.see(JOBS_UNREAD, 300)
     assert not is_ended()
@@ -143,4 +143,4 @@ def test_symptom_that_is_held_back_does_not_end_when_its_fault_begins_to_recur()
 
     [held] = [alert for key, alert in successor.alerts.by_key.items() if key.row.name == STUCK]
     assert (held.is_held_back, held.aside) == (True, "recurring")
-    assert STUCK not in {judgement.alert for judgement in successor.alerts.last_clear}
+    assert STUCK not in {coverage.alert for coverage in successor.alerts.last_clear}

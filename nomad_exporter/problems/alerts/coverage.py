@@ -1,8 +1,9 @@
-"""Judgements of alerts: when the exporter knows enough to end the alerts that another exporter has raised.
+"""Coverage: when the exporter knows enough to end the alerts that another exporter has raised.
 
 Prometheus remembers an alert that an exporter has called due. The alert ends when that exporter says so. If the
 exporter is gone or blind, it ends when a successor or a partner has judged such alerts, and has not called it due. So
-an exporter must not judge an alert while its predecessor may have known better.
+an exporter must not judge an alert while its predecessor may have known better. A ``Coverage`` is the series with
+which the exporter says that it judges alerts. The rules and the manual call that series a judgement.
 
 The exporter judges the alerts of a row in a region if all of this holds:
 
@@ -10,7 +11,7 @@ The exporter judges the alerts of a row in a region if all of this holds:
 - It can see what the alerts are about. Without a leader, for example, it cannot see the nodes.
 - It has decided about those old faults. A fault that still waits for its alert is not decided.
 - It holds back no such alert as a symptom. Another exporter may have raised that alert before its cause.
-- It keeps no such alert about a job that has become unknown. Its own judgement would end that alert.
+- It keeps no such alert about a job that has become unknown. Its own coverage would end that alert.
 
 Some doubts about one alert last for long, and the other alerts of its name must not wait for them. So the exporter
 *sets aside* such an alert: the alert gets a topic and a scope of its own, which are judged apart.
@@ -69,11 +70,11 @@ _ROWS_SET_ASIDE = {
     Aside.BESIDE_CAUSE: [row for row in ALERTS if row.is_about_job and row.held_by],
 }
 
-Place = tuple[AlertRow, RegionKey]
+RowInRegion = tuple[AlertRow, RegionKey]
 """The alerts of one row in one region. They are judged together."""
 
 
-class AlertJudgement(NamedTuple):
+class Coverage(NamedTuple):
     """Says that the exporter lists all due alerts of this name. The fields are the labels of a series."""
 
     alert: str
@@ -82,42 +83,42 @@ class AlertJudgement(NamedTuple):
     scope: str
     subject: str = ""
     id: str = ""
-    """If this is set, the judgement is only about one alert."""
+    """If this is set, only one alert is covered."""
 
 
-def find_seen(before: Mapping[Place, Instant], context: Context) -> Mapping[Place, Instant]:
-    """Return the places in which the exporter's first look is over, each with the instant of its end."""
-    places = [(row, region) for region in context.regions for row in JUDGED_BY_EXPORTER]
-    seen = [place for place in places if place in before or not _awaits_first_answers(*place, context)]
-    return {place: before.get(place, context.situation.now) for place in seen}
+def find_seen(before: Mapping[RowInRegion, Instant], context: Context) -> Mapping[RowInRegion, Instant]:
+    """Return the rows and regions for which the exporter's first look is over, each with the instant of its end."""
+    pairs = [(row, region) for region in context.regions for row in JUDGED_BY_EXPORTER]
+    seen = [pair for pair in pairs if pair in before or not _awaits_first_answers(*pair, context)]
+    return {pair: before.get(pair, context.situation.now) for pair in seen}
 
 
-def find_judgements(
-    seen: Mapping[Place, Instant], alerts: Mapping[AlertKey, Alert], context: Context
-) -> list[AlertJudgement]:
-    """Return the judgements for the ``seen`` places, except where the exporter is blind or in doubt."""
+def find_coverages(
+    seen: Mapping[RowInRegion, Instant], alerts: Mapping[AlertKey, Alert], context: Context
+) -> list[Coverage]:
+    """Return the coverages for what is ``seen``, except where the exporter is blind or in doubt."""
     visible = {(row, region) for row, region in seen if row.can_be_seen(context, region)}
     judged = visible.difference(_find_doubts(alerts, context))
     if not judged:
         return []
-    judgements = list(_to_judgements(JUDGED_BY_EXPORTER, judged, context))
-    for aside, places in _find_judged_asides(judged, seen, alerts, context).items():
-        judgements += [_as_aside(each, aside) for each in _to_judgements(_ROWS_SET_ASIDE[aside], places, context)]
-    return sorted(judgements)
+    coverages = list(_to_coverages(JUDGED_BY_EXPORTER, judged, context))
+    for aside, pairs in _find_judged_asides(judged, seen, alerts, context).items():
+        coverages += [_as_aside(each, aside) for each in _to_coverages(_ROWS_SET_ASIDE[aside], pairs, context)]
+    return sorted(coverages)
 
 
 def _find_judged_asides(
-    judged: set[Place], seen: Mapping[Place, Instant], alerts: Mapping[AlertKey, Alert], context: Context
-) -> Mapping[Aside, set[Place]]:
-    """Return the ``judged`` places in which the exporter can also judge the alerts that were set aside."""
+    judged: set[RowInRegion], seen: Mapping[RowInRegion, Instant], alerts: Mapping[AlertKey, Alert], context: Context
+) -> Mapping[Aside, set[RowInRegion]]:
+    """Return the ``judged`` rows and regions in which the exporter can also judge the alerts that were set aside."""
     held_back = {(key.row, key.region) for key, alert in alerts.items() if alert.is_held_back}
-    places = judged - held_back
-    watched = {place for place in places if _has_watched_for_returns(place[0], seen[place], context)}
-    asides = {Aside.BESIDE_CAUSE: places, Aside.RECURRING: watched}
+    pairs = judged - held_back
+    watched = {pair for pair in pairs if _has_watched_for_returns(pair[0], seen[pair], context)}
+    asides = {Aside.BESIDE_CAUSE: pairs, Aside.RECURRING: watched}
     slow_regions = _find_slow_regions(context)
     if slow_regions:
         undecided = {region for region in slow_regions if _has_undecided_jobs(region, alerts, context)}
-        asides[Aside.UNKNOWN_JOB] = {(row, region) for row, region in places if region not in undecided}
+        asides[Aside.UNKNOWN_JOB] = {(row, region) for row, region in pairs if region not in undecided}
     return asides
 
 
@@ -129,14 +130,14 @@ def _has_watched_for_returns(row: AlertRow, since: Instant, context: Context) ->
     return row in _SECONDS_TO_WATCH and context.situation.now.since(since) * context.speed >= _SECONDS_TO_WATCH[row]
 
 
-def _as_aside(judgement: AlertJudgement, aside: Aside) -> AlertJudgement:
-    scope = EVERYTHING if judgement.scope == EVERYTHING else aside.mark(judgement.scope)
-    return judgement._replace(topic=aside.mark(judgement.topic), scope=scope)
+def _as_aside(coverage: Coverage, aside: Aside) -> Coverage:
+    scope = EVERYTHING if coverage.scope == EVERYTHING else aside.mark(coverage.scope)
+    return coverage._replace(topic=aside.mark(coverage.topic), scope=scope)
 
 
 def find_last_clear(
-    seen: Iterable[Place], alerts: Mapping[AlertKey, Alert], ended: Iterable[Labels], context: Context
-) -> Mapping[AlertJudgement, float]:
+    seen: Iterable[RowInRegion], alerts: Mapping[AlertKey, Alert], ended: Iterable[Labels], context: Context
+) -> Mapping[Coverage, float]:
     """Return the Unix time at which single alerts were last known not to be due.
 
     What another exporter said before that time was about an earlier fault, whose labels may differ.
@@ -145,26 +146,26 @@ def find_last_clear(
     in_doubt = set(_find_doubts(alerts, context)).intersection(seen)
     for row in _SERVER_DEATH_ROWS:
         clear_now += _answering_servers(row, in_doubt, alerts, context)
-    last_clear = {_judgement_of(labels): context.situation.now.wall for labels in clear_now}
+    last_clear = {_coverage_of(labels): context.situation.now.wall for labels in clear_now}
     begun = [alert for alert in alerts.values() if alert.has_begun]
     # Of the parts of one alert, the earliest counts.
     for alert in sorted(begun, key=lambda alert: alert.first_seen.wall, reverse=True):
-        judgement = _judgement_of(dict(alert.series))
+        coverage = _coverage_of(dict(alert.series))
         if alert.is_old:
-            last_clear.pop(judgement, None)
+            last_clear.pop(coverage, None)
         else:
-            last_clear[judgement] = alert.first_seen.wall
+            last_clear[coverage] = alert.first_seen.wall
     return last_clear
 
 
-def _judgement_of(labels: Mapping[str, str]) -> AlertJudgement:
-    # Without a topic, the rules do not take it for a judgement about all alerts of this name.
+def _coverage_of(labels: Mapping[str, str]) -> Coverage:
+    # Without a topic, the rules do not take it to cover all alerts of this name.
     subject = labels.get("subject", "")
-    return AlertJudgement(labels["alert"], "", labels["nomad_cluster"], labels["scope"], subject, labels["id"])
+    return Coverage(labels["alert"], "", labels["nomad_cluster"], labels["scope"], subject, labels["id"])
 
 
 def _answering_servers(
-    row: AlertRow, in_doubt: Collection[Place], alerts: Mapping[AlertKey, Alert], context: Context
+    row: AlertRow, in_doubt: Collection[RowInRegion], alerts: Mapping[AlertKey, Alert], context: Context
 ) -> Iterator[Mapping[str, str]]:
     """Yield the labels of an alert about dead servers for each server that answers, while that alert is in doubt."""
     silent = {(key.region.cluster, key.subject) for key in alerts if key.row is row}
@@ -259,8 +260,8 @@ def _scope_of_agents(region: RegionKey, context: Context) -> str:
     return f"region {region.name}"
 
 
-def places_of(row: AlertRow, region: RegionKey, context: Context) -> list[Place]:
-    """Return the place of a row in a region. The unknown region may be any region of its cluster."""
+def row_in_regions(row: AlertRow, region: RegionKey, context: Context) -> list[RowInRegion]:
+    """Return a row with its region. The unknown region may be any region of its cluster."""
     if region.name != UNKNOWN_REGION:
         return [(row, region)]
     return [(row, each) for each in context.regions_of(region.cluster)]
@@ -281,8 +282,8 @@ def _awaits_first_answers(row: AlertRow, region: RegionKey, context: Context) ->
     return False
 
 
-def _find_doubts(alerts: Mapping[AlertKey, Alert], context: Context) -> Iterator[Place]:
-    """Yield the places with an alert that this exporter cannot confirm or name, including those of a predecessor."""
+def _find_doubts(alerts: Mapping[AlertKey, Alert], context: Context) -> Iterator[RowInRegion]:
+    """Yield the row and the region of each alert that this exporter cannot confirm or name, even of a predecessor."""
     for key, alert in alerts.items():
         if alert.has_begun and is_job_unknown(key, alert, context) and not context.detection_of(key.region).is_slow:
             yield key.row, key.region
@@ -290,7 +291,7 @@ def _find_doubts(alerts: Mapping[AlertKey, Alert], context: Context) -> Iterator
             yield key.row, key.region
         if alert.is_old:
             for row in _rows_in_doubt(key, alert, context):
-                yield from places_of(row, key.region, context)
+                yield from row_in_regions(row, key.region, context)
 
 
 def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[AlertRow]:
@@ -311,20 +312,20 @@ def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[Al
         yield from _DEATH_ROWS
 
 
-def _to_judgements(rows: Sequence[AlertRow], judged: Collection[Place], context: Context) -> Iterator[AlertJudgement]:
+def _to_coverages(rows: Sequence[AlertRow], judged: Collection[RowInRegion], context: Context) -> Iterator[Coverage]:
     unknown_regions = {RegionKey(region.cluster, UNKNOWN_REGION) for region in context.regions}
-    places: dict[AlertJudgement, list[Place]] = defaultdict(list)
+    pairs: dict[Coverage, list[RowInRegion]] = defaultdict(list)
     for row in rows:
         # A predecessor with a wrong address or certificate has had its alerts in the unknown region.
         may_lack_region = row.topic in (Topic.SERVERS, Topic.AGENTS)
         for region in {*context.regions, *(unknown_regions if may_lack_region else ())}:
-            judgement = AlertJudgement(row.name, row.topic, region.cluster, scope_of(row, region, context))
-            places[judgement] += places_of(row, region, context)
+            coverage = Coverage(row.name, row.topic, region.cluster, scope_of(row, region, context))
+            pairs[coverage] += row_in_regions(row, region, context)
     if not any(map(_may_hide_a_region, context.problems)):
         for row in rows:
             wanted = [region for region in context.regions if _is_wanted(row, region, context)]
-            places[AlertJudgement("", row.topic, "", EVERYTHING)] += [(row, region) for region in wanted]
-    yield from (judgement for judgement, needed in places.items() if all(place in judged for place in needed))
+            pairs[Coverage("", row.topic, "", EVERYTHING)] += [(row, region) for region in wanted]
+    yield from (coverage for coverage, needed in pairs.items() if all(pair in judged for pair in needed))
 
 
 def _is_wanted(row: AlertRow, region: RegionKey, context: Context) -> bool:

@@ -13,7 +13,7 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH
-from nomad_exporter.problems.alerts.judgements import EVERYTHING, RECURRENCE_SECONDS
+from nomad_exporter.problems.alerts.coverage import EVERYTHING, RECURRENCE_SECONDS
 from nomad_exporter.problems.alerts.row import Topic
 from nomad_exporter.problems.alerts.table import ALERTS, JOB_ALERTS
 from nomad_exporter.problems.finders.servers import FLAPPING_SECONDS
@@ -51,11 +51,11 @@ def of_job(kind, **fields):
 
 
 def scopes_of(alert, run):
-    return {judgement.scope for judgement in run.usual_judgements if judgement.alert == alert}
+    return {coverage.scope for coverage in run.usual_coverages if coverage.alert == alert}
 
 
 def whole_topics(run):
-    return {judgement.topic for judgement in run.usual_judgements if judgement.scope == EVERYTHING}
+    return {coverage.topic for coverage in run.usual_coverages if coverage.scope == EVERYTHING}
 
 
 def unjudged(run):
@@ -172,7 +172,7 @@ def test_missing_voter_keeps_no_alert_about_a_client_or_about_a_server_that_answ
     run = settled(seeing(discoveries=[DISCOVERY]), problem(Kind.VOTERS_MISSING))
 
     assert "region global, clients" in scopes_of(NOT_LIVE, run)
-    assert earlier.values_of("id", NOT_LIVE) < {judgement.id for judgement in run.alerts.last_clear}
+    assert earlier.values_of("id", NOT_LIVE) < {coverage.id for coverage in run.alerts.last_clear}
 
 
 def test_doubt_in_one_region_leaves_the_other_regions_judged():
@@ -261,7 +261,7 @@ def can_end(successor, predecessor):
     """Return whether the rules would end the only alert of a predecessor, by its scope or by its topic."""
     [labels] = map(dict, predecessor.alerts.due)
     ways = {(labels["alert"], labels["topic"], labels["scope"]), ("", labels["topic"], EVERYTHING)}
-    return any((each.alert, each.topic, each.scope) in ways for each in successor.alerts.judgements)
+    return any((each.alert, each.topic, each.scope) in ways for each in successor.alerts.coverages)
 
 
 def test_alert_about_a_server_that_keeps_failing_is_ended_only_after_a_long_watch():
