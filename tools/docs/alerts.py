@@ -5,22 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from nomad_exporter.base import durations
-from nomad_exporter.problems.alerts.row import AlertRow, RuleRow, never
-from nomad_exporter.problems.alerts.rows import access, clients, other_problems
+from nomad_exporter.problems.alerts.row import AlertRow, RuleRow
 from nomad_exporter.problems.alerts.table import ALL_ROWS, OF_OUTAGES
-from nomad_exporter.problems.finders.failed_polls import UNREADABLE_SECONDS
-from nomad_exporter.problems.finders.nodes import REBOOT_SECONDS
 from nomad_exporter.problems.record.all_clear import SETTLE
 from tools.docs.markdown import format_table
-from tools.docs.waits import EVIDENCE
 from tools.rules import Rule, load_alerts
-
-_WITHOUT_ALL_CLEAR = (
-    never,
-    other_problems.until_worse_symptom_is_confirmed,
-    clients.are_most_clients_missing,
-)
-"""The values of ``lasts`` with which a repair ends an alert at once."""
 
 
 def alerts() -> str:
@@ -56,15 +45,14 @@ def _find_row(rule: Rule) -> RuleRow:
     for row in ALL_ROWS:
         if row.name == rule["alert"] and severity in row.severities:
             return row
-    raise ValueError(f"alerts/table.py must have a row for {rule['alert']} with the severity {severity}")
+    raise ValueError(f"problems/alerts/ must have a row for {rule['alert']} with the severity {severity}")
 
 
 def _resolves_after(rule: Rule) -> str:
     row = _find_row(rule)
     if not isinstance(row, AlertRow):
         return f"up to {durations.text(row.latest_end)}" if row.latest_end else "at once"
-    awaits_all_clear = row.lasts not in _WITHOUT_ALL_CLEAR
-    return _format_wait(SETTLE if awaits_all_clear else row.latest_end)
+    return _format_wait(SETTLE if row.lasts else row.latest_end)
 
 
 def _fires_after(rule: Rule) -> str:
@@ -76,23 +64,9 @@ def _fires_after(rule: Rule) -> str:
 
 def describe_wait(row: AlertRow) -> str:
     """Return how long the exporter waits before it raises an alert, as a duration or as a range."""
-    waits = _possible_waits(row)
-    shortest = _format_wait(min(waits))
-    longest = _format_wait(max(waits))
+    shortest = _format_wait(min(row.possible_waits))
+    longest = _format_wait(max(row.possible_waits))
     return shortest if shortest == longest else f"{shortest} to {longest}"
-
-
-def _possible_waits(row: AlertRow) -> list[float]:
-    """Return the fixed wait of an alert, or else all waits after which its problems can be confirmed."""
-    if row.wait:
-        return [row.wait]
-    if row.only_if is access.is_in_unreadable_region:
-        return [UNREADABLE_SECONDS]
-    if row.begins is clients.are_most_losses_confirmed:
-        return [REBOOT_SECONDS, clients.MOST_CLIENTS_SECONDS]
-    by_evidence = [each.seconds for each in EVIDENCE if set(each.kinds) & set(row.kinds)]
-    by_kind = [kind.value.wait for kind in row.kinds if kind.value.wait is not None]
-    return by_evidence + by_kind
 
 
 def _format_wait(seconds: float) -> str:

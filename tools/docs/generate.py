@@ -26,7 +26,6 @@ from tools.docs.exporter import (
     verdict_reasons,
 )
 from tools.docs.runbooks import to_html, to_text
-from tools.docs.waits import waits
 from tools.generated import write
 
 DOCS = Path(__file__).parent.parent.parent / "docs"
@@ -38,7 +37,7 @@ PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "reference/discovery.md": {"long intervals": long_intervals},
     "reference/performance.md": {"limits": limits, "internal limits": internal_limits},
     "reference/metrics.md": {"core metrics": core_metrics, "essential metrics": essential_metrics, "metrics": metrics},
-    "reference/problems.md": {"waits": waits, "kinds": problem_kinds},
+    "reference/problems.md": {"kinds": problem_kinds},
     "reference/jobs.md": {"states": job_states, "causes": job_causes},
     "troubleshooting.md": {
         "failure reasons": failure_reasons,

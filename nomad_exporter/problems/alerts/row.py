@@ -153,8 +153,20 @@ class AlertRow(RuleRow):
     wait_at_start: float | None = None
     """A shorter ``wait`` for a fault that a new exporter finds at once, because the fault is probably older."""
 
-    lasts: Predicate = never
-    """Whether the alert lasts although it has no problem now. The predicate gets the last problem."""
+    confirmed_after: Sequence[float] = ()
+    """The shortest and the longest time until the alert begins, if neither a ``wait`` nor its kinds have that number.
+
+    This only states what the finders and the predicates do, for the runbooks and the comments of the rules.
+    """
+
+    lasts: Predicate | None = None
+    """Whether the alert still awaits its all-clear, although it has no problem now. None if it has no all-clear.
+
+    The predicate gets the last problem.
+    """
+
+    has_worsened: Predicate = never
+    """Whether the last problem has only given way to a worse fault, so that the end of the alert would be false."""
 
     held_by: Sequence[Causes] = ()
     """The alert does not begin while one of these alerts is due. None of them may have a lower severity."""
@@ -197,6 +209,18 @@ class AlertRow(RuleRow):
         for kind in self.kinds:
             if kind.value.wait == NEVER:
                 raise ValueError(f"{self.name} must have only kinds that can be confirmed (got {kind.name})")
+        if not self.possible_waits:
+            raise ValueError(f"{self.name} must have wait or confirmed_after, because a kind has no fixed wait")
+
+    @property
+    def possible_waits(self) -> Sequence[float]:
+        """The times after which the alert can begin. They include the shortest and the longest."""
+        if self.wait:
+            return [self.wait]
+        if self.confirmed_after:
+            return self.confirmed_after
+        of_kinds = [kind.value.wait for kind in self.kinds if kind.value.wait is not None]
+        return of_kinds if len(of_kinds) == len(self.kinds) else []
 
     def can_be_seen(self, context: Context, region: RegionKey) -> bool:
         """Return whether the exporter would notice the beginning and the end of such an alert in a region."""

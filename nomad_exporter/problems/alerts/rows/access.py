@@ -23,6 +23,7 @@ from nomad_exporter.problems.alerts.rows.shared import (
     wait_of,
 )
 from nomad_exporter.problems.alerts.texts import AlertFacts, Texts
+from nomad_exporter.problems.finders.failed_polls import UNREADABLE_SECONDS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 
@@ -153,7 +154,7 @@ def _is_poll_of_live_agent(problem: Problem, context: Context) -> bool:
     return symptom is None or symptom.kind in (Kind.AGENT_NOT_READY, Kind.AGENT_UNKNOWN)
 
 
-def is_in_unreadable_region(problem: Problem, context: Context) -> bool:
+def _is_in_unreadable_region(problem: Problem, context: Context) -> bool:
     """Return whether failed polls leave the state of a problem's region unknown."""
     return problem.region in context.unreadable_regions
 
@@ -173,8 +174,8 @@ OF_POLLS = (
     # The alert lasts until the alerts that it inhibits have ended.
     AlertRow(
         "NomadAllPollsFailing", Topic.AGENTS, [Kind.POLL_FAILING], _known_region,
-        needs="agent", severities=CRITICAL, texts=_ALL_POLLS_FAILING_TEXTS, only_if=is_in_unreadable_region,
-        latest_end=120, premise=Lack.READY_AGENT, may_lose_region=True,
+        needs="agent", severities=CRITICAL, texts=_ALL_POLLS_FAILING_TEXTS, only_if=_is_in_unreadable_region,
+        confirmed_after=[UNREADABLE_SECONDS], latest_end=120, premise=Lack.READY_AGENT, may_lose_region=True,
     ),
     AlertRow(
         "NomadPollFailing", Topic.AGENTS, [Kind.POLL_FAILING, *UNDISCOVERED], _failed_polls,

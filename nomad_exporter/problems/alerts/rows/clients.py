@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from nomad_exporter.jobs.causes import FaultyPart
+from nomad_exporter.jobs.judge.clients import LONG_WAIT
 from nomad_exporter.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import nomad_command
@@ -19,9 +20,18 @@ from nomad_exporter.problems.alerts.rows.shared import (
     SILENT,
     is_confirmed_without_hanging_leader,
     until_all_clear,
+    wait_of,
 )
 from nomad_exporter.problems.alerts.texts import AlertFacts, Texts, list_names
-from nomad_exporter.problems.finders.nodes import MAINTENANCE_SECONDS, MAINTENANCE_SHARE, OUTAGE_SHARE, count_nodes
+from nomad_exporter.problems.finders.nodes import (
+    GONE_DRIVER_SECONDS,
+    MAINTENANCE_SECONDS,
+    MAINTENANCE_SHARE,
+    OUTAGE_SHARE,
+    REBOOT_SECONDS,
+    REPLACEMENT_SECONDS,
+    count_nodes,
+)
 from nomad_exporter.problems.kinds import MISSING_NODES, Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Area, Severity
@@ -118,12 +128,12 @@ def _are_many_clients_missing(problem: Problem, context: Context) -> bool:
     return _MANY_SHARE < _missing_share(problem.region, context) <= OUTAGE_SHARE
 
 
-def are_most_clients_missing(problem: Problem, context: Context) -> bool:
+def _are_most_clients_missing(problem: Problem, context: Context) -> bool:
     """Return whether so many clients are missing that the rest is unlikely to have room for their allocations."""
     return _missing_share(problem.region, context) > OUTAGE_SHARE
 
 
-def are_most_losses_confirmed(problem: Problem, context: Context, seconds: float) -> bool:
+def _are_most_losses_confirmed(problem: Problem, context: Context, seconds: float) -> bool:
     """Return whether most clients have an alert of their own, or have been missing for longer than a reboot."""
     confirmed = [each for each in context.present(problem.region, *MISSING_NODES) if each.is_confirmed]
     are_most_confirmed = _share_of_nodes(confirmed, problem.region, context) > OUTAGE_SHARE
@@ -178,6 +188,7 @@ def _missing_node(name: str, kind: Kind, *held_by: Causes) -> AlertRow:
         needs="nodes",
         severities=WARNING,
         fault=FaultyPart.CLIENTS,
+        confirmed_after=[REBOOT_SECONDS, REPLACEMENT_SECONDS],
         begins=is_confirmed_without_hanging_leader,
         lasts=until_all_clear,
         held_by=held_by,
@@ -192,13 +203,14 @@ OF_CLIENTS = (
     AlertRow(
         "NomadClientsNotReady", Topic.NODES, _MISSING_CLIENTS,
         needs="nodes or agent", severities=CRITICAL, texts=_CLIENTS_NOT_READY_TEXTS, fault=FaultyPart.CLIENTS,
-        only_if=are_most_clients_missing, begins=are_most_losses_confirmed, lasts=_are_most_losses_uncleared,
-        held_by=[NO_WORKING_LEADER], premise=Lack.LEADER, can_see=_can_count_clients, pages_only_for=Area.CLIENTS,
+        only_if=_are_most_clients_missing, confirmed_after=[REBOOT_SECONDS, MOST_CLIENTS_SECONDS],
+        begins=_are_most_losses_confirmed, lasts=_are_most_losses_uncleared, held_by=[NO_WORKING_LEADER],
+        premise=Lack.LEADER, can_see=_can_count_clients, pages_only_for=Area.CLIENTS,
     ),
     AlertRow(
         "NomadClientsNotReady", Topic.NODES, _MISSING_CLIENTS,
         needs="nodes or agent", severities=WARNING, texts=_CLIENTS_NOT_READY_TEXTS, fault=FaultyPart.CLIENTS,
-        only_if=_are_many_clients_missing, wait=600, lasts=are_most_clients_missing,
+        only_if=_are_many_clients_missing, wait=600, has_worsened=_are_most_clients_missing,
         held_by=[NO_WORKING_LEADER, _ANY_CLIENT], premise=Lack.LEADER, can_see=_can_count_clients,
     ),
     AlertRow(
@@ -209,11 +221,12 @@ OF_CLIENTS = (
     AlertRow(
         "NomadDriverUnhealthy", Topic.NODES, [Kind.DRIVER_UNHEALTHY], _one_driver,
         needs="nodes", severities=WARNING, texts=_DRIVER_UNHEALTHY_TEXTS, fault=FaultyPart.DRIVERS,
-        lasts=until_all_clear,
+        confirmed_after=[GONE_DRIVER_SECONDS, wait_of(Kind.DRIVER_UNHEALTHY)], lasts=until_all_clear,
     ),
     AlertRow(
         "NomadNodeFailing", Topic.JOBS, [Kind.NODE_FAILING], _one_node,
-        needs="nodes and jobs", severities=WARNING, fault=FaultyPart.CLIENTS, lasts=until_all_clear,
+        needs="nodes and jobs", severities=WARNING, fault=FaultyPart.CLIENTS,
+        confirmed_after=[wait_of(Kind.NODE_FAILING), LONG_WAIT], lasts=until_all_clear,
     ),
 )
 """The alerts about single nodes, and about the clients of a region as a whole."""

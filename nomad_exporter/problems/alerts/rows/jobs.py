@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from nomad_exporter.jobs.causes import FaultyPart
-from nomad_exporter.jobs.read.model import DeploymentStatus
+from nomad_exporter.jobs.causes import Cause, FaultyPart
+from nomad_exporter.jobs.judge.runs import LAUNCH_GRACE
+from nomad_exporter.jobs.read.model import STALL_SECONDS, DeploymentStatus
+from nomad_exporter.jobs.states import REPAIR, REPLACEMENT, SECOND_READ, SLOW_START
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.premises import Lack
 from nomad_exporter.problems.alerts.row import (
@@ -31,6 +33,7 @@ from nomad_exporter.problems.alerts.rows.shared import (
 )
 from nomad_exporter.problems.alerts.texts import AlertFacts, Texts
 from nomad_exporter.problems.faults import fault_of
+from nomad_exporter.problems.finders.jobs import PROMOTION_SECONDS
 from nomad_exporter.problems.kinds import DEPENDENCIES, Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Severity
@@ -101,11 +104,18 @@ def _has_failed_deployment(problem: Problem, context: Context) -> bool:
     return deployment is not None and deployment.status in (DeploymentStatus.FAILED, DeploymentStatus.ROLLED_BACK)
 
 
+def _wait_for_start(cause: Cause) -> float:
+    """Return the seconds after which the problem of an allocation is confirmed whose start waits for this cause."""
+    wait = cause.row.start_wait
+    return wait.normal + (wait.confirmation or 0.0) if wait else 0.0
+
+
 def _job(
     name: str,
     *kinds: Kind,
     severities: Sequence[str] = WARNING_OR_CRITICAL,
     only_if: Predicate = always,
+    confirmed_after: Sequence[float] = (),
     lasts: Predicate = until_all_clear,
     held_by: Sequence[Causes] = (),
 ) -> AlertRow:
@@ -118,6 +128,7 @@ def _job(
         needs="jobs",
         severities=severities,
         only_if=only_if,
+        confirmed_after=confirmed_after,
         lasts=lasts,
         held_by=held_by,
         is_about_job=True,
@@ -136,39 +147,53 @@ _JOB_LACKS_ALLOCATIONS = _of_same_job(*_JOB_RUNS_NOWHERE.names, "NomadJobDegrade
 OF_SERVICES = (
     AlertRow(
         "NomadSchedulingStalled", Topic.JOBS, [Kind.SCHEDULING_STALLED],
-        needs="jobs", severities=WARNING, fault=FaultyPart.SCHEDULER, lasts=until_all_clear,
-        held_by=[NO_WORKING_LEADER],
+        needs="jobs", severities=WARNING, fault=FaultyPart.SCHEDULER, confirmed_after=[STALL_SECONDS],
+        lasts=until_all_clear, held_by=[NO_WORKING_LEADER],
     ),
     AlertRow(
         "NomadDependencyFailing", Topic.JOBS, DEPENDENCIES, _one_dependency,
-        needs="jobs", severities=WARNING, lasts=until_all_clear,
+        needs="jobs", severities=WARNING, confirmed_after=[REPLACEMENT], lasts=until_all_clear,
     ),
     # A job that does not start and then fails has one fault.
     _job(
         "NomadJobDown", Kind.JOB_DOWN,
+        confirmed_after=[SECOND_READ, _wait_for_start(Cause.PREVIOUS_ALLOCATION)],
         lasts=until_all_clear_of(*_RUNS_NOWHERE), held_by=[_of_same_job("NomadJobNotStarting")],
     ),
     _job(
         "NomadJobNotStarting", Kind.JOB_STARTING, Kind.JOB_FAULTY,
+        confirmed_after=[_wait_for_start(Cause.TEMPLATE_WAITING), SLOW_START],
         lasts=until_all_clear_of(*_RUNS_NOWHERE, Kind.JOB_FAULTY),
     ),
-    _job("NomadJobDegraded", Kind.JOB_DEGRADED, held_by=[_JOB_RUNS_NOWHERE]),
-    _job("NomadJobUnplaceable", Kind.JOB_UNPLACEABLE, held_by=[_JOB_LACKS_ALLOCATIONS]),
+    _job("NomadJobDegraded", Kind.JOB_DEGRADED, confirmed_after=[SECOND_READ, REPAIR], held_by=[_JOB_RUNS_NOWHERE]),
+    _job(
+        "NomadJobUnplaceable", Kind.JOB_UNPLACEABLE,
+        confirmed_after=[REPLACEMENT, SLOW_START], held_by=[_JOB_LACKS_ALLOCATIONS],
+    ),
     _job(
         "NomadDeploymentFailed", *_FAILED_DEPLOYMENTS, *_RUNS_NOWHERE, Kind.JOB_DEGRADED,
-        only_if=_has_failed_deployment, lasts=until_all_clear_of(*_FAILED_DEPLOYMENTS),
-        held_by=[_JOB_LACKS_ALLOCATIONS],
+        only_if=_has_failed_deployment, confirmed_after=[SECOND_READ, SLOW_START],
+        lasts=until_all_clear_of(*_FAILED_DEPLOYMENTS), held_by=[_JOB_LACKS_ALLOCATIONS],
     ),
 )
 """The alerts about jobs that should run, and about what these jobs depend on."""
 
 OF_RUNS = (
-    _job("NomadPeriodicJobFailed", Kind.PERIODIC_JOB_FAILED),
-    _job("NomadPeriodicJobOverdue", Kind.PERIODIC_JOB_OVERDUE),
-    _job("NomadBatchJobFailed", Kind.BATCH_JOB_FAILED),
+    _job("NomadPeriodicJobFailed", Kind.PERIODIC_JOB_FAILED, confirmed_after=[SECOND_READ]),
+    _job(
+        "NomadPeriodicJobOverdue", Kind.PERIODIC_JOB_OVERDUE,
+        confirmed_after=[LAUNCH_GRACE + REPLACEMENT, LAUNCH_GRACE + REPAIR],
+    ),
+    _job("NomadBatchJobFailed", Kind.BATCH_JOB_FAILED, confirmed_after=[SECOND_READ]),
     _job("NomadCriticalJobStopped", Kind.CRITICAL_JOB_STOPPED, severities=CRITICAL),
-    _job("NomadDeploymentStuck", Kind.DEPLOYMENT_STUCK, held_by=[_JOB_LACKS_ALLOCATIONS]),
-    _job("NomadDeploymentAwaitsPromotion", Kind.DEPLOYMENT_WAITS, severities=WARNING),
+    _job(
+        "NomadDeploymentStuck", Kind.DEPLOYMENT_STUCK,
+        confirmed_after=[SECOND_READ], held_by=[_JOB_LACKS_ALLOCATIONS],
+    ),
+    _job(
+        "NomadDeploymentAwaitsPromotion", Kind.DEPLOYMENT_WAITS,
+        severities=WARNING, confirmed_after=[PROMOTION_SECONDS],
+    ),
     AlertRow(
         "NomadNoRoomForLoss", Topic.ROOM, [Kind.NO_ROOM_FOR_CRITICAL_JOB],
         needs="jobs", severities=WARNING, texts=_NO_ROOM_FOR_LOSS_TEXTS, lasts=until_all_clear,

@@ -30,7 +30,7 @@ def _is_confirmed(problem: Problem, context: Context, seconds: float) -> bool:
     return bool(problem.is_confirmed)
 
 
-def until_worse_symptom_is_confirmed(problem: Problem, context: Context) -> bool:
+def _has_become_critical(problem: Problem, context: Context) -> bool:
     """Return whether a fault has become critical, and waits again. An all-clear would be false meanwhile."""
     symptom = context.symptom_of(problem)
     return symptom is not None and symptom.severity is Severity.CRITICAL and not symptom.is_confirmed
@@ -42,7 +42,7 @@ OTHER_PROBLEM = AlertRow(
     [*_VAGUE_KINDS, Kind.AGENT_NOT_READY, Kind.NODE_UNKNOWN, Kind.NODE_ID_SHARED, Kind.DISCOVERY_IGNORED],
     _kind_of_problem,
     needs="nothing else", severities=WARNING, texts=_TEXTS, wait=600, begins=_is_confirmed,
-    lasts=until_worse_symptom_is_confirmed, is_fallback=True, vague_kinds=_VAGUE_KINDS,
+    has_worsened=_has_become_critical, is_fallback=True, vague_kinds=_VAGUE_KINDS,
 )
 """The alert waits, because most of its problems get an alert that says more."""
 # fmt: on

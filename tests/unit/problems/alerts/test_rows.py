@@ -37,6 +37,11 @@ def test_alert_that_could_never_fire_is_refused(changes, error):
         AlertRow("NomadNew", **(DECISIONS | changes))
 
 
+def test_alert_whose_kind_has_no_fixed_wait_must_say_when_it_fires():
+    with pytest.raises(ValueError, match="confirmed_after"):
+        AlertRow("NomadNew", **(DECISIONS | {"kinds": [Kind.ACL_OFF, Kind.NODE_LOST]}))
+
+
 def test_text_with_an_unknown_placeholder_is_refused():
     with pytest.raises(ValueError, match="got colour"):
         Texts(description="It is {colour}.")
