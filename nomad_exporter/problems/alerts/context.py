@@ -18,7 +18,7 @@ from nomad_exporter.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF, AgentSource
-from nomad_exporter.problems.finders.failed_polls import find_unreadable_regions
+from nomad_exporter.problems.finders.agents import find_unreadable_regions
 from nomad_exporter.problems.kinds import MISSING_NODES, Kind
 from nomad_exporter.problems.problem import ExportedProblem, PendingAllClear, Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.situation.detection import Detection, find_detection

@@ -4,23 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from nomad_exporter.problems.finders.access import problems_of_access
-from nomad_exporter.problems.finders.agents import problems_of_agents
-from nomad_exporter.problems.finders.causes import connect_causes
-from nomad_exporter.problems.finders.certificates import problems_of_certificates
-from nomad_exporter.problems.finders.checks import problems_of_checks
-from nomad_exporter.problems.finders.clusters import problems_of_clusters
-from nomad_exporter.problems.finders.coverage import problems_of_coverage
-from nomad_exporter.problems.finders.critical_jobs import problems_of_critical_jobs
-from nomad_exporter.problems.finders.dependencies import with_dependencies
-from nomad_exporter.problems.finders.exporter import problems_of_exporter
-from nomad_exporter.problems.finders.failed_polls import with_failed_polls
-from nomad_exporter.problems.finders.failing_clients import problems_of_failing_clients
-from nomad_exporter.problems.finders.jobs import problems_of_jobs
-from nomad_exporter.problems.finders.nodes import problems_of_nodes
+from nomad_exporter.problems.finders.access import problems_of_access, problems_of_certificates
+from nomad_exporter.problems.finders.agents import problems_of_agents, with_failed_polls
+from nomad_exporter.problems.finders.causes import connect_causes, with_dependencies
+from nomad_exporter.problems.finders.exporter import problems_of_coverage, problems_of_exporter
+from nomad_exporter.problems.finders.jobs import problems_of_checks, problems_of_critical_jobs, problems_of_jobs
+from nomad_exporter.problems.finders.nodes import problems_of_failing_clients, problems_of_nodes
 from nomad_exporter.problems.finders.room import problems_of_room
 from nomad_exporter.problems.finders.scheduler import problems_of_scheduler
-from nomad_exporter.problems.finders.servers import problems_of_servers
+from nomad_exporter.problems.finders.servers import problems_of_clusters, problems_of_servers
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import Severity

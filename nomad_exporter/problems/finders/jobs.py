@@ -1,4 +1,8 @@
-"""The problems of jobs: those that need attention or are being deployed, and what is not known about them."""
+"""The problems of jobs: those that need attention or are being deployed, and what is not known about them.
+
+A job that ``--verdict.critical-jobs`` names without a wildcard is meant to run, so its absence is a problem.
+A failing service check is a problem of its job, and checks that cannot be read are a problem of their region.
+"""
 
 from __future__ import annotations
 
@@ -7,19 +11,21 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.verdict import in_brackets
+from nomad_exporter.base.text import MAX_LISTED, format_list
 from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.judge.brief import remedy_with_stable_command, tell_briefly
 from nomad_exporter.jobs.judge.patience import is_confirmed
-from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
+from nomad_exporter.jobs.judge.patterns import is_selected, named_jobs
+from nomad_exporter.jobs.judge.region import OMISSIONS, GapReason, JobsGap, RegionJobs, find_unknown_checks
 from nomad_exporter.jobs.judge.texts import name_namespaces
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
-from nomad_exporter.jobs.read.model import Capability, Deployment, DeploymentStatus, JobKind, Jobs
+from nomad_exporter.jobs.read.model import Capability, Deployment, DeploymentStatus, JobKey, JobKind, Jobs
 from nomad_exporter.jobs.states import Concern, JobState
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason, failure_remedy
-from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import About, Problem, Since, as_last_seen
+from nomad_exporter.problems.problem import About, Problem, Since, as_last_seen, as_read
 from nomad_exporter.problems.situation.region_nodes import last_known_nodes
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import NEVER, Severity
@@ -45,6 +51,10 @@ _RESTORE_READ_JOB = Remedy(
     "The exporter has lost read-job, so it cannot see a repair. Check that the jobs token is valid and has read-job. "
     "If the loss is intended, check the job yourself, and restart the exporter."
 )
+
+_MISSING = "no monitored region has this job, or the token cannot see it."
+
+_ADVICE = "Run the job again. If it is no longer meant to run, remove its name from --verdict.critical-jobs."
 
 
 class _Loss(NamedTuple):
@@ -269,4 +279,83 @@ def _what_is_unread(region: RegionKey, jobs: Jobs) -> Iterator[Problem]:
             message=f"The capability {capability} is missing{where}. Not detected: {loss.undetected}.",
             remedy=None if is_rejected else Remedy(loss.advice),
             own_wait=NEVER,  # A token with fewer capabilities may be a choice.
+        )
+
+
+def problems_of_critical_jobs(situation: Situation) -> Iterator[Problem]:
+    """Yield a problem for each named job that is stopped, scaled to 0 or missing.
+
+    A name does not say in which region its job belongs. So a job is missing only if all regions were read and none has
+    the job, and the problem is then reported for the first region.
+    """
+    read = [(entry, entry.last_known) for entry in situation.jobs if entry.last_known]
+    if not read:
+        return
+    gaps = [entry.known for entry in situation.jobs if isinstance(entry.known, JobsGap) and not entry.outdated]
+    is_all_read = all(gap.reason is GapReason.NOT_MONITORED for gap in gaps)
+    first_entry, first_jobs = read[0]
+
+    for key in named_jobs(first_jobs.critical):
+        about = About(job_key=key, is_muted=is_selected(key, first_jobs.muted))
+        found = [(entry, jobs.by_key[key]) for entry, jobs in read if key in jobs.by_key]
+        if not found and is_all_read:
+            last_meta = next((jobs.last_meta[key] for _, jobs in read if key in jobs.last_meta), ())
+            missing = _problem(first_entry.region, about._replace(last_meta=last_meta), key, _MISSING, since=None)
+            yield from as_read(missing, [entry for entry, _ in read], situation.now)
+        for entry, judged in found:
+            details = judged.verdict.state.row.if_critical
+            if details:
+                since = _stopped_since(judged, entry.skew)
+                stopped = _problem(entry.region, about._replace(job=judged), key, details, since)
+                yield from as_read(stopped, [entry], situation.now)
+
+
+def _stopped_since(judged: JudgedJob, skew: int) -> Since:
+    is_exact = judged.state_since > judged.since or not judged.is_since_first_read
+    return Since(judged.state_since - skew, is_exact)
+
+
+def _problem(region: RegionKey, about: About, key: JobKey, details: str, since: Since | None) -> Problem:
+    command = nomad_command("job status", key.id, region=region.name, options={"namespace": key.namespace})
+    return Problem(
+        kind=Kind.CRITICAL_JOB_STOPPED,
+        region=region,
+        name=str(key),
+        about=about,
+        since=since,
+        message=details[0].upper() + details[1:],
+        details=details,
+        remedy=Remedy(_ADVICE, command),
+    )
+
+
+def problems_of_checks(situation: Situation) -> Iterator[Problem]:
+    """Yield what is unknown or not monitored about the checks of each region that runs a service or a system job."""
+    for entry in situation.jobs:
+        if isinstance(entry.known, JudgedJobs) and entry.known.tally.can_have_checks:
+            yield from _of_region(entry.region, entry.known)
+
+
+def _of_region(region: RegionKey, known: JudgedJobs) -> Iterator[Problem]:
+    checks = known.jobs.checks
+    jobs = known.tally.with_unknown_checks
+    unknown = find_unknown_checks(checks, known.tally)
+    if unknown:
+        names = [str(judged.job.key) for judged in jobs[:MAX_LISTED]]
+        affected = f" Affected: {format_list(names, omitted=len(jobs) - len(names))}." if jobs else ""
+        yield Problem(
+            kind=Kind.CHECKS_UNKNOWN,
+            region=region,
+            message=f"It is unknown whether services answer, because {unknown.cause}.{affected}",
+            details=f"{unknown.failure.detail}." if unknown.failure else "",
+            remedy=unknown.remedy,
+            reason=unknown.failure.reason if unknown.failure else None,
+        )
+    rows = [OMISSIONS[omission] for omission in checks.omissions.values()]
+    if rows:
+        yield Problem(
+            kind=Kind.CHECKS_NOT_MONITORED,
+            region=region,
+            message=" ".join(row.message for row in rows),
+            remedy=Remedy(" ".join(row.advice for row in rows)),
         )

@@ -1,4 +1,4 @@
-"""The problems of nodes: those that are missing, have an unhealthy driver or are in maintenance, and unread lists."""
+"""The problems of nodes: those that are missing, cannot start allocations or are in maintenance, and unread lists."""
 
 from __future__ import annotations
 
@@ -8,6 +8,9 @@ from typing import NamedTuple
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.verdict import in_brackets
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import format_list, truncate
+from nomad_exporter.jobs.errors import ErrorRow
+from nomad_exporter.jobs.judge.remedy import SHORT_ID
 from nomad_exporter.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING, NodeCondition
 from nomad_exporter.nodes.judge.texts import (
     REMOVED,
@@ -15,6 +18,7 @@ from nomad_exporter.nodes.judge.texts import (
     describe_listing,
     describe_node,
     driver_remedy,
+    exclusion_advice,
     node_remedy,
 )
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
@@ -22,10 +26,19 @@ from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nodes.read.source import PATH as NODES_PATH
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import failure_remedy
-from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.output.reports.remedy import Remedy, nomad_command
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import About, Problem, Since, as_last_seen, since_last_change
+from nomad_exporter.problems.problem import (
+    MAX_NAME_LENGTH,
+    About,
+    Problem,
+    Since,
+    as_last_seen,
+    as_read,
+    since_last_change,
+)
 from nomad_exporter.problems.situation.cut_off_clients import CutOffClient
+from nomad_exporter.problems.situation.failing_clients import FailingClient, find_failing_clients
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import Severity
@@ -71,6 +84,11 @@ _MAY_RUN_TWICE = "Its tasks may still run beside their replacements."
 _UNLISTED = "The servers do not list it. If it has tasks, they may still run beside their replacements."
 
 _WAIT_FOR_LIST = "Wait a few seconds. If this lasts, check that a monitored server responds and reaches its leader."
+
+_HANG = ErrorRow(
+    "they hang without an error, as when Docker does not respond",
+    "If the driver's service hangs (timeout 10 docker ps), restart it, which can stop its containers.",
+)
 
 
 class _Escalation(NamedTuple):
@@ -235,4 +253,33 @@ def _gap_problem(region: RegionKey, gap: NodesGap) -> Problem:
         message=f"The exporter has no current list of nodes from {NODES_PATH}{in_brackets(failure)}.",
         remedy=Remedy(failure_remedy(failure) if failure else _WAIT_FOR_LIST),
         reason=failure.reason if failure else None,
+    )
+
+
+def problems_of_failing_clients(situation: Situation) -> Iterator[Problem]:
+    """Yield a problem for each failing client."""
+    for client in find_failing_clients(situation.jobs, situation.nodes, situation.now):
+        yield from as_read(_problem(client), [client.evidence], situation.now)
+
+
+def _problem(client: FailingClient) -> Problem:
+    region = client.evidence.region
+    node = client.judged.node
+    fault = client.fault
+    row = fault.error.row if fault.error else _HANG
+    jobs = format_list([truncate(str(key), MAX_NAME_LENGTH) for key in fault.jobs])
+    evidence = f"Nomad calls the client ready, but allocations of {jobs} have had this fault there."
+    key, origin = fault.example
+    options = {"namespace": key.namespace}
+    command = nomad_command("alloc status", origin.allocation_id[:SHORT_ID], region=region.name, options=options)
+    stable_command = nomad_command("node status", origin.node_id[:SHORT_ID], region=region.name)
+    return Problem(
+        kind=Kind.NODE_FAILING,
+        region=region,
+        name=node.name,
+        about=About(node=node, affected_jobs=frozenset(fault.jobs)),
+        message=f"Allocations do not start: {row.text}. {evidence}",
+        details=f"{row.text}. {evidence}",
+        remedy=Remedy(exclusion_advice(node, region.name, row.advice), command, stable_command=stable_command),
+        is_confirmed=True if fault.is_lasting else None,
     )

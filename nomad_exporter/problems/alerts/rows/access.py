@@ -23,7 +23,7 @@ from nomad_exporter.problems.alerts.rows.shared import (
     wait_of,
 )
 from nomad_exporter.problems.alerts.texts import AlertFacts, Texts
-from nomad_exporter.problems.finders.failed_polls import UNREADABLE_SECONDS
+from nomad_exporter.problems.finders.agents import UNREADABLE_SECONDS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 

@@ -9,8 +9,7 @@ from msgspec.structs import replace
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, VerdictReason
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF
-from nomad_exporter.problems.finders.agents import problems_of_agents
-from nomad_exporter.problems.finders.failed_polls import with_failed_polls
+from nomad_exporter.problems.finders.agents import problems_of_agents, with_failed_polls
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Since
 from nomad_exporter.problems.situation.situation import situation_of_agents

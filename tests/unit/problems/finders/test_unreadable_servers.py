@@ -18,8 +18,8 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT, HANDSHAKE_CUT_OFF
+from nomad_exporter.problems.finders.agents import DOUBT_SECONDS, find_unreadable_regions
 from nomad_exporter.problems.finders.causes import connect_causes
-from nomad_exporter.problems.finders.failed_polls import DOUBT_SECONDS, find_unreadable_regions
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from tests.support.discovery import Watcher

@@ -10,8 +10,7 @@ from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.certificates import Certificate
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.problems.finders.access import RENEW_IN_NOMAD_JOB
-from nomad_exporter.problems.finders.certificates import problems_of_certificates
+from nomad_exporter.problems.finders.access import RENEW_IN_NOMAD_JOB, problems_of_certificates
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.expiry import has_unseen_certificate
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
