@@ -19,7 +19,7 @@ To add a problem with its alert, copy ``NomadAclOff`` and its kind ``ACL_OFF`` i
 1. Add the kind's row to ``kinds.py``. It names the alert, and ``traits.py`` explains its other columns.
 2. Find the problem in a module that ``finders/all_problems.py`` lists, and test it with ``problems_of``.
 3. If a healthy client can have the problem, test that case, and change ``profile_of`` in
-   ``situation/healthy_clients.py``. The exporter inspects only one client of each profile. So return ``None`` for a
+   ``situation/fleet_state.py``. The exporter inspects only one client of each profile. So return ``None`` for a
    client with a problem of its own, or extend ``ClientProfile`` for a problem of a whole region.
 4. Add the alert's row to the module of its subject in ``alerts/rows/``. The alert has the texts of its problem, unless
    you write others in that module. Then run ``make rules``.

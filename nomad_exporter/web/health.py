@@ -27,8 +27,7 @@ from nomad_exporter.http_server.http import JSON, HTTPError, Request, Response
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.output.reports.report import to_dict
 from nomad_exporter.problems.situation.expected_agents import Expected, find_expected
-from nomad_exporter.problems.situation.unmonitored_servers import advise_unmonitored
-from nomad_exporter.problems.situation.verdicts import judge_clusters, judge_with_advice
+from nomad_exporter.problems.situation.verdicts import advise_unmonitored, judge_clusters, judge_with_advice
 from nomad_exporter.web.resting_clients import without_outdated
 from nomad_exporter.web.selection import (
     find_name_gap,

@@ -16,8 +16,8 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.problem import ExportedProblem, Problem
 from nomad_exporter.problems.recorder import RecordWithAlerts
-from nomad_exporter.problems.situation.cut_off_servers import advise_servers
-from nomad_exporter.problems.situation.healthy_clients import profile_of, select_agents_to_inspect
+from nomad_exporter.problems.situation.advice import advise_servers
+from nomad_exporter.problems.situation.fleet_state import profile_of, select_agents_to_inspect
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.web.status.overview import Overview, build_overview
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead, leaderless
@@ -70,7 +70,7 @@ def _assert_selection_hides_nothing(situation: Situation, fields: Mapping[str, A
     differing = sorted(f"{kind} {name}".strip() for kind, name, _ in of_all ^ of_selected)
     assert not differing, (
         f"The exporter inspects only one healthy client of each ClientProfile, which changes these problems: "
-        f"{', '.join(differing)}. See profile_of in problems/situation/healthy_clients.py."
+        f"{', '.join(differing)}. See profile_of in problems/situation/fleet_state.py."
     )
 
 

@@ -32,7 +32,7 @@ from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.problems.situation.region_checks import checks_age
+from nomad_exporter.problems.situation.region_jobs import checks_age
 from nomad_exporter.web.routes import ROUTES
 from tests.simulation.loop import Loop
 from tests.simulation.runtime import runtime_on

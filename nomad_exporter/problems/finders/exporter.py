@@ -22,7 +22,7 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.problems.situation.unmonitored_servers import MOVE_THE_SEED
+from nomad_exporter.problems.situation.verdicts import MOVE_THE_SEED
 from nomad_exporter.problems.traits import Severity
 
 NO_AGENT_SECONDS = 120.0

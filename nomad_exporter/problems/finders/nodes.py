@@ -38,8 +38,7 @@ from nomad_exporter.problems.problem import (
     since_last_change,
 )
 from nomad_exporter.problems.situation.cut_off_clients import CutOffClient
-from nomad_exporter.problems.situation.failing_clients import FailingClient, find_failing_clients
-from nomad_exporter.problems.situation.region_nodes import NodesGap
+from nomad_exporter.problems.situation.region_nodes import FailingClient, NodesGap, find_failing_clients
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.traits import Severity
 

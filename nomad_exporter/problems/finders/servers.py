@@ -26,7 +26,7 @@ from nomad_exporter.problems.finders.agents import about_agent
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import MAX_NAME_LENGTH, About, Problem, since_last_change
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.problems.situation.unmonitored_servers import advise_unmonitored
+from nomad_exporter.problems.situation.verdicts import advise_unmonitored
 
 _KINDS: Mapping[ClusterStatus | None, Kind] = {
     ClusterStatus.CONFLICTING: Kind.SERVERS_CONFLICT,

@@ -1,4 +1,4 @@
-"""What the exporter knows about the jobs of each region at this moment, for the probe and the status page."""
+"""What the exporter knows about the jobs of each region and their service checks at this moment."""
 
 from __future__ import annotations
 
@@ -9,17 +9,10 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.jobs.judge.region import (
-    GapReason,
-    JobsGap,
-    RegionJobs,
-    failure_gap,
-    obstacle_gap,
-    waiting_gap,
-)
-from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap, waiting_gap
+from nomad_exporter.jobs.read.check_results import RegionChecks, as_outdated
+from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
-from nomad_exporter.problems.situation.region_checks import checks_age
 from nomad_exporter.regions.choice import newest_failure, servers_to_ask
 from nomad_exporter.regions.store import RegionStore
 
@@ -64,3 +57,20 @@ def _explain_gap(reason: GapReason, servers: Sequence[Snapshot]) -> JobsGap:
     if failure:
         return failure_gap(failure, reason)
     return waiting_gap(reason, can_ask_server=bool(servers_to_ask(servers, JOBS)))
+
+
+def region_checks(region: RegionKey, agents: Store[Any], regions: RegionStore[Any], now: Instant) -> RegionChecks:
+    """Return the results with which to judge the jobs of a region. Without a recent read, all results are unknown."""
+    listing = regions.get(region, CHECKS)
+    if listing and listing.is_fresh(now):
+        return listing.judgement.region
+    last_known = listing.judgement.region if listing else RegionChecks()
+    return as_outdated(last_known, newest_failure(agents.servers_of(region), CHECKS))
+
+
+def checks_age(region: RegionKey, regions: RegionStore[Any], now: Instant) -> float | None:
+    """Return the seconds since the oldest known result of a region was read, or None if no result is known."""
+    listing = regions.get(region, CHECKS)
+    if listing is None or not listing.is_fresh(now) or listing.judgement.oldest is None:
+        return None
+    return now.since(listing.judgement.oldest)

@@ -1,27 +1,34 @@
-"""The verdicts about agents and clusters, as probes, metrics and the status page all receive them."""
+"""The verdicts about agents and clusters with their advice, as probes, metrics and the status page receive them."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
 from nomad_exporter.agents.judge.all_agents import JudgedAgent, judge_agents
 from nomad_exporter.agents.judge.cluster import ClusterState, cluster_states
 from nomad_exporter.agents.judge.quorum.client import NO_KNOWN_SERVERS, find_known_servers, find_server_with_same_name
+from nomad_exporter.agents.judge.quorum.remedies import AWAIT_DISCOVERY, LIST_EVERY_SERVER, with_monitoring_advice
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.discovery.gaps import find_undiscovered
+from nomad_exporter.base.text import format_list
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.gaps import find_undiscovered, group_refused_agents
 from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.situation.advice import needs_advice, with_advice
-from nomad_exporter.problems.situation.healthy_clients import ClientProfile
+from nomad_exporter.problems.situation.fleet_state import ClientProfile
 from nomad_exporter.problems.situation.knowledge import Knowledge
-from nomad_exporter.problems.situation.unmonitored_servers import advise_unmonitored
 
 R = TypeVar("R")
+
+MOVE_THE_SEED = f"To monitor the whole cluster, add the seed to --config.file, under discover. {MOVE_THE_SETTINGS}"
+"""The advice if the exporter ignores ``--nomad.discover``, because its file lists agents."""
 
 
 def judge_with_advice(
@@ -116,3 +123,24 @@ def judge_clusters(known: Knowledge, judged_agents: Sequence[JudgedAgent], now: 
     return cluster_states(
         judged_agents, known.store.polled_clusters, now, known.thresholds, listed=known.listed_clusters
     )
+
+
+def advise_unmonitored(
+    verdict: Verdict, cluster: str, discoveries: Iterable[Discovery], ignored_discovery: str
+) -> Verdict:
+    """Return a quorum verdict about a ``cluster`` or one of its servers, whose remedy asks for no flag that is set."""
+    if verdict.own_remedy != LIST_EVERY_SERVER:
+        return verdict
+    if ignored_discovery:
+        return with_monitoring_advice(verdict, MOVE_THE_SEED)
+    for discovery in discoveries:
+        if discovery.cluster == cluster:
+            return with_monitoring_advice(verdict, " ".join(_advise_refused_servers(discovery)) or AWAIT_DISCOVERY)
+    return verdict
+
+
+def _advise_refused_servers(discovery: Discovery) -> Iterator[str]:
+    for (_, remedy), agents in group_refused_agents(discovery).items():
+        names = [agent.name for agent in agents if agent.role is Role.SERVER]
+        if names:
+            yield f"Discovery refuses to contact {format_list(names)}. {remedy}"

@@ -12,7 +12,7 @@ from nomad_exporter.output.events.event import Event
 from nomad_exporter.output.events.log import EventLog
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from nomad_exporter.problems.situation.knowledge import Knowledge
-from nomad_exporter.problems.situation.region_timelines import next_timelines
+from nomad_exporter.problems.situation.statuses import next_timelines
 from nomad_exporter.problems.watch.differences import find_differences
 
 TICK_SECONDS = 5.0

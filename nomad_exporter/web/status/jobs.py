@@ -17,7 +17,7 @@ from nomad_exporter.jobs.read.check_results import GroupChecks, RegionChecks
 from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.situation.fleet_state import FleetState
-from nomad_exporter.problems.situation.region_timelines import job_statuses
+from nomad_exporter.problems.situation.statuses import job_statuses
 from nomad_exporter.web.status.strips import JOB_LABELS, Strip, build_strip
 from nomad_exporter.web.status.words import age_text
 

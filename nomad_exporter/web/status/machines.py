@@ -14,8 +14,7 @@ from nomad_exporter.nodes.read.source import NODES_LIMIT
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.situation.cut_off_clients import is_cut_off
-from nomad_exporter.problems.situation.failing_clients import failing_node_ids
-from nomad_exporter.problems.situation.region_nodes import last_known_nodes
+from nomad_exporter.problems.situation.region_nodes import failing_node_ids, last_known_nodes
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.situation.statuses import MachineStatus, agent_status, node_status
 

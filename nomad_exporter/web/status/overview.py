@@ -18,8 +18,8 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.problems.selection import IsSelected, only
-from nomad_exporter.problems.situation.region_timelines import job_statuses
 from nomad_exporter.problems.situation.situation import Situation, with_roles
+from nomad_exporter.problems.situation.statuses import job_statuses
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.headline import JUST_CHANGED, Headline, headline
 from nomad_exporter.web.status.jobs import JobRow, ShownJob, describe_jobs, find_jobs, job_row

@@ -15,10 +15,9 @@ from nomad_exporter.http_server.http import Request, Response
 from nomad_exporter.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.problems.situation.failing_clients import failing_node_ids
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.region_jobs import of_clusters
-from nomad_exporter.problems.situation.region_timelines import node_statuses
+from nomad_exporter.problems.situation.region_nodes import failing_node_ids
 from nomad_exporter.problems.situation.situation import (
     Situation,
     in_clusters,
@@ -27,7 +26,7 @@ from nomad_exporter.problems.situation.situation import (
     situation_of_fleet,
     whole_situation,
 )
-from nomad_exporter.problems.situation.statuses import MachineStatus
+from nomad_exporter.problems.situation.statuses import MachineStatus, node_statuses
 from nomad_exporter.problems.situation.verdicts import judge_with_advice
 from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import enum_parameter, first_value, select_agents, selected_clusters

@@ -18,8 +18,7 @@ from nomad_exporter.nomad.rpc_errors import RpcError
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.situation.cut_off_causes import explain_cut_off
-from nomad_exporter.problems.situation.cut_off_clients import find_cut_off_clients
+from nomad_exporter.problems.situation.cut_off_clients import explain_cut_off, find_cut_off_clients
 from nomad_exporter.problems.situation.fleet_state import next_state
 from tests.support.fleets import AT, THRESHOLDS, TIMED_OUT, after_poll, client, cluster
 from tests.support.node_lists import REGION, down, judged, node

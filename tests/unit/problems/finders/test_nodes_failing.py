@@ -11,7 +11,7 @@ from nomad_exporter.nodes.read.node import Driver
 from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.problems.finders.nodes import GONE_DRIVER_SECONDS
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.situation.region_timelines import next_timelines
+from nomad_exporter.problems.situation.statuses import next_timelines
 from nomad_exporter.web.status.machines import find_machines
 from tests.support.job_server import START, allocation
 from tests.support.node_lists import REGION, node

@@ -12,8 +12,7 @@ from nomad_exporter.jobs.read.model import Jobs
 from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.problems.situation.region_checks import region_checks
-from nomad_exporter.problems.situation.region_jobs import region_jobs
+from nomad_exporter.problems.situation.region_jobs import region_checks, region_jobs
 from nomad_exporter.regions.metrics import region_sections, render_listing
 from nomad_exporter.regions.store import RegionStore
 from tests.support.answers import REFUSED
