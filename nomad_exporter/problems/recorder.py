@@ -1,14 +1,15 @@
-"""The recorder: the one scheduled step that finds the problems, records them, and decides about their alerts."""
+"""The recorder: the one scheduled step that finds the problems, records and logs them, and decides about alerts."""
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
-from nomad_exporter.output.events.event import Event
+from nomad_exporter.output.events.event import Category, Entity, Event, EventKind
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.alerts.context import Context, usual_curl
 from nomad_exporter.problems.alerts.lifecycle import Alerts, as_stalled, next_alerts
@@ -16,7 +17,7 @@ from nomad_exporter.problems.alerts.speed import speed_up
 from nomad_exporter.problems.finders.all_problems import find_problems, worst_first
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, as_last_seen, since_instant, with_causes_from
-from nomad_exporter.problems.record.events import step_events
+from nomad_exporter.problems.record.exported import title_of
 from nomad_exporter.problems.record.record import Record, Step, all_exported, first_record, next_step
 from nomad_exporter.problems.record.steady_state import SteadyState, find_steady_state
 from nomad_exporter.problems.situation.knowledge import Knowledge
@@ -48,6 +49,8 @@ _REMEDY = Remedy(
 )
 
 _WAIT = Remedy("Wait a few seconds.")
+
+_PROBLEMS = Category("problem")
 
 
 class RecordWithAlerts(NamedTuple):
@@ -179,3 +182,40 @@ def _as_unknown(record: Record, message: str, known: Knowledge, now: Instant) ->
     faults = {problem.key: problem for problem in as_last_seen(record.problems, record.at.wall)}
     problems = worst_first([*unknown, *with_causes_from(faults, faults.values())])
     return replace(record, problems=problems, exported=all_exported(problems, record.all_clears))
+
+
+class ProblemChange:
+    """The kinds of events between two records. The status page has sections of its own for problems."""
+
+    CONFIRMED = EventKind("problem_confirmed", "problem confirmed", logging.WARNING, is_listed=False)
+    ENDED = EventKind("problem_ended", "problem ended", is_listed=False)
+
+
+def step_events(step: Step) -> list[Event]:
+    """Return the events of a step. A problem that was never confirmed has none."""
+    events = []
+    for ended in step.ended:
+        if ended.problem.is_confirmed:
+            events.append(_event(ProblemChange.ENDED, ended.problem, seconds=str(round(ended.seconds))))
+    for problem in step.confirmed:
+        remedy = {"remedy": str(problem.remedy)} if problem.remedy else {}
+        events.append(_event(ProblemChange.CONFIRMED, problem, message=problem.message, **remedy))
+    return events
+
+
+def _event(kind: EventKind, problem: Problem, **details: str) -> Event:
+    if problem.returns:
+        details["returns"] = str(problem.returns)
+    if problem.cause:
+        details["cause"] = title_of(problem.cause, is_first=False)
+    fields = {"kind": problem.kind.label, "severity": problem.alert_severity}
+    return Event(kind, _subject_of(problem), fields, details=details)
+
+
+def _subject_of(problem: Problem) -> Entity:
+    about = problem.about
+    names = {"agent": problem.name, "driver": about.driver}
+    if about.job_key:
+        names = {"nomad_namespace": about.job_key.namespace, "nomad_job": about.job_key.id}
+    fields = tuple((label, name) for label, name in names.items() if name)
+    return Entity(_PROBLEMS, problem.name or problem.region.place, fields, region=problem.region)

@@ -97,7 +97,7 @@ class KindRow(NamedTuple):
     """The seconds for which normal work can look like this problem."""
 
     normal_starts: float
-    """How often normal work can start this problem within ``STARTS_WINDOW``. ``recurrence.py`` counts the starts."""
+    """How often normal work can start this problem within ``STARTS_WINDOW``. ``confirmation.py`` counts the starts."""
 
     impact: Impact
     alert: str | None

@@ -4,8 +4,8 @@ from nomad_exporter.agents.events import AgentChange
 from nomad_exporter.jobs.events import JobChange
 from nomad_exporter.nodes.events import NodeChange
 from nomad_exporter.output.events.event import EventKind
-from nomad_exporter.output.events.log import TRUNCATED
-from nomad_exporter.problems.record.events import ProblemChange
+from nomad_exporter.output.events.limits import TRUNCATED
+from nomad_exporter.problems.recorder import ProblemChange
 from nomad_exporter.problems.watch.events import CLUSTER_EVENT, VERDICT_KINDS
 
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from nomad_exporter.base import durations
 from nomad_exporter.problems.alerts.row import AlertRow, RuleRow
 from nomad_exporter.problems.alerts.table import ALL_ROWS, OF_OUTAGES
-from nomad_exporter.problems.record.all_clear import SETTLE
+from nomad_exporter.problems.record.exported import SETTLE
 from tools.docs.markdown import format_table
 from tools.rules import Rule, load_alerts
 

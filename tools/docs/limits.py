@@ -26,7 +26,7 @@ from nomad_exporter.nomad.client import sockets, stream
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.session import NomadRequest
 from nomad_exporter.nomad.sources import agent_self, format_size, members
-from nomad_exporter.problems.record import ended
+from nomad_exporter.problems.record.record import MAX_ENDED
 from nomad_exporter.web import management, responder
 from tools.catalogue import ALL_SOURCES, MAIN_REQUESTS
 
@@ -108,7 +108,7 @@ LIMITS = (
     ),
     Limit(
         "[ended problems](problems.md#when-a-problem-ends) of the last day",
-        f"{ended.MAX_ENDED:,}",
+        f"{MAX_ENDED:,}",
         "the oldest are forgotten, first those that were never confirmed",
     ),
     Limit(

@@ -1,7 +1,6 @@
 """The record of problems: when each problem began, was confirmed, came back and ended.
 
-``record.py`` makes the next record from the result of the finders.
-``ongoing.py`` follows one fault through its symptoms, and ``ended.py`` keeps it when it is over.
-``recurrence.py`` and ``confirmation.py`` decide which problems are more than normal work, and ``all_clear.py`` decides
-when the alert about an ended problem may end. ``exported.py`` and ``events.py`` word the record for alerts and the log.
+``record.py`` makes the next record from the result of the finders, and follows each fault through its symptoms.
+``confirmation.py`` decides which problems are more than normal work. ``exported.py`` words the problems, and decides
+when the alert about an ended problem may end. ``steady_state.py`` tells when the next record would be the same.
 """

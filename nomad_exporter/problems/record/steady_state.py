@@ -12,8 +12,7 @@ from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.ended import KEEP_SECONDS
-from nomad_exporter.problems.record.record import FIRST_LOOK_SECONDS, Record
+from nomad_exporter.problems.record.record import FIRST_LOOK_SECONDS, KEEP_SECONDS, Record
 
 CLOCK_TOLERANCE = 0.5
 """If the wall clock is set by more seconds than this, the problems get new starts."""

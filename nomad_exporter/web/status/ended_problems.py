@@ -12,9 +12,8 @@ from typing import NamedTuple
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, SymptomGroupKey
-from nomad_exporter.problems.record.confirmation import TOGETHER
-from nomad_exporter.problems.record.ended import EndedProblem
-from nomad_exporter.problems.record.recurrence import tell_returns
+from nomad_exporter.problems.record.confirmation import TOGETHER, tell_returns
+from nomad_exporter.problems.record.record import EndedProblem
 from nomad_exporter.web.status.headline import MAX_NAMES, cause_within_job, title
 from nomad_exporter.web.status.words import Moment, age_text, moment, span_text
 

@@ -9,7 +9,7 @@ from nomad_exporter.base.text import format_count, format_list, truncate
 from nomad_exporter.jobs.judge.texts import describe_trouble
 from nomad_exporter.problems.kinds import NOT_MONITORED, Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.record.recurrence import AGAIN
+from nomad_exporter.problems.record.confirmation import AGAIN
 from nomad_exporter.problems.selection import causes_of_region
 from nomad_exporter.problems.traits import Severity
 

@@ -8,7 +8,7 @@ from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.problems.alerts.lifecycle import ENDED_SECONDS, SETTLE_SECONDS
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About
-from nomad_exporter.problems.record.all_clear import SETTLE
+from nomad_exporter.problems.record.exported import SETTLE
 from tests.support.situations import situation_of, with_dead
 from tests.unit.problems.alerts.runs import BLIND, HEALTHY, ONE_DEAD, STEP, TWO_DEAD, Run, problem, settled
 

@@ -19,7 +19,7 @@ from nomad_exporter.problems.finders.agents import ELECTION_SECONDS
 from nomad_exporter.problems.finders.nodes import REBOOT_SECONDS
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About
-from nomad_exporter.problems.record.all_clear import SETTLE
+from nomad_exporter.problems.record.exported import SETTLE
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from tests.support.fleets import (
     after_poll,

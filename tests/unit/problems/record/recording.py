@@ -4,8 +4,8 @@ from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem
-from nomad_exporter.problems.record.events import step_events
 from nomad_exporter.problems.record.record import first_record, next_step
+from nomad_exporter.problems.recorder import step_events
 from tests.support.pages import NOW
 
 REGION = RegionKey("default", "global")

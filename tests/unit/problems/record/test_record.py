@@ -6,10 +6,9 @@ import pytest
 
 from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About, Since
-from nomad_exporter.problems.record import recurrence
-from nomad_exporter.problems.record.ended import KEEP_SECONDS, MAX_ENDED
+from nomad_exporter.problems.record import confirmation
 from nomad_exporter.problems.record.exported import RECURRING, cause_label
-from nomad_exporter.problems.record.record import FIRST_LOOK_SECONDS
+from nomad_exporter.problems.record.record import FIRST_LOOK_SECONDS, KEEP_SECONDS, MAX_ENDED
 from tests.support.node_lists import node
 from tests.support.pages import NOW
 from tests.unit.problems.record.recording import NOT_READY, SILENT, STEP, UNREAD, Recording, of_job, problem
@@ -285,7 +284,7 @@ def test_fault_of_a_client_that_was_confirmed_before_its_node_was_lost_ends_only
 
 
 def test_memory_of_absent_problems_is_limited(monkeypatch):
-    monkeypatch.setattr(recurrence, "MAX_ABSENT", 3)
+    monkeypatch.setattr(confirmation, "MAX_ABSENT", 3)
     recording = Recording().repeat(4, 10, 20, SILENT)
 
     recording.run(STEP, *(problem(name=f"c{number}") for number in range(10))).run(STEP)

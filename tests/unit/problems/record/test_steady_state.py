@@ -7,8 +7,7 @@ import pytest
 
 from nomad_exporter.problems import recorder
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.record.ended import KEEP_SECONDS
-from nomad_exporter.problems.record.record import Record, first_record, next_step
+from nomad_exporter.problems.record.record import KEEP_SECONDS, Record, first_record, next_step
 from nomad_exporter.problems.recorder import Recorder
 from nomad_exporter.problems.situation.situation import Situation
 from tests.support.pages import NOW

@@ -6,8 +6,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem
-from nomad_exporter.problems.record.ended import EndedProblem
-from nomad_exporter.problems.record.record import Record
+from nomad_exporter.problems.record.record import EndedProblem, Record
 from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.web.status.ended_problems import MAX_CONFIRMED, MAX_UNCONFIRMED
 from tests.support.html_pages import html_of, rows_of, text_of

@@ -9,8 +9,7 @@ import pytest
 from nomad_exporter.jobs.events import JobChange, about_job
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.output.events.event import DatedEvent, Event
-from nomad_exporter.problems.record.ended import EndedProblem
-from nomad_exporter.problems.record.record import Record
+from nomad_exporter.problems.record.record import EndedProblem, Record
 from nomad_exporter.problems.recorder import RecordWithAlerts
 from tests.support.html_pages import html_of, links_in, names_in, rows_of, text_of
 from tests.support.node_lists import down, judged, node
