@@ -53,7 +53,7 @@ from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.recorder import Recorder
 from nomad_exporter.problems.situation.region_jobs import region_checks
 from nomad_exporter.problems.situation.unproven_clients import can_find_unproven_nodes, find_unproven_nodes
-from nomad_exporter.problems.watch.watch import CALM_TICK_SECONDS, TICK_SECONDS, Watch
+from nomad_exporter.problems.watch import CALM_TICK_SECONDS, TICK_SECONDS, Watch
 from nomad_exporter.regions.metrics import render_listing
 from nomad_exporter.regions.reader import RegionReader
 from nomad_exporter.regions.store import RegionStore

@@ -12,7 +12,7 @@ must not follow.
 ``problem.py`` defines a problem, and ``kinds.py`` lists what can be wrong. ``metrics.py`` and ``report.py`` turn the
 record into the series behind the alerts, and into the answer of ``/health/problems``.
 
-Beside these steps, ``watch/`` logs how the verdicts change, and keeps their timelines.
+Beside these steps, ``watch.py`` logs how the verdicts change, and keeps their timelines.
 
 To add a problem with its alert, copy ``NomadAclOff`` and its kind ``ACL_OFF`` in each of these steps:
 

@@ -11,5 +11,5 @@ To add a subject beside nodes and jobs:
 3. Wire it as ``app/node_subject.py`` does, and list it in ``app/exporter.py`` and ``tools/catalogue.py``.
 4. Make its verdicts available in ``knowledge.py`` and ``situation.py`` of ``problems/situation/``.
 5. Add its kinds of problems, and list their finder in ``problems/finders/all_problems.py``.
-6. If it has events, compare them in ``problems/watch/watch.py``, and list them in ``tests/support/event_kinds.py``.
+6. If it has events, compare them in ``problems/watch.py``, and list them in ``tests/support/event_kinds.py``.
 """

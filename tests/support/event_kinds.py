@@ -6,7 +6,7 @@ from nomad_exporter.nodes.events import NodeChange
 from nomad_exporter.output.events.event import EventKind
 from nomad_exporter.output.events.limits import TRUNCATED
 from nomad_exporter.problems.recorder import ProblemChange
-from nomad_exporter.problems.watch.events import CLUSTER_EVENT, VERDICT_KINDS
+from nomad_exporter.problems.watch import CLUSTER_EVENT, VERDICT_KINDS
 
 
 def kinds_in(table):

@@ -11,7 +11,7 @@ from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.nodes.events import KnownNodes
 from nomad_exporter.output.events.limits import BURST_SECONDS
 from nomad_exporter.output.events.log import EventLog
-from nomad_exporter.problems.watch.watch import Watch
+from nomad_exporter.problems.watch import Watch
 from tests.support.fleets import AT, THRESHOLDS
 
 

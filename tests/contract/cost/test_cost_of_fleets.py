@@ -25,7 +25,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
-from nomad_exporter.problems.watch.differences import find_differences
+from nomad_exporter.problems.watch import find_differences
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll, Timetable
 from nomad_exporter.web.routes import ROUTES
 from nomad_sim.setup import Setup

@@ -23,7 +23,7 @@ from nomad_exporter.nodes import pace
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.problems.finders.nodes import REBOOT_SECONDS
 from nomad_exporter.problems.kinds import REBOOT
-from nomad_exporter.problems.watch.watch import TICK_SECONDS
+from nomad_exporter.problems.watch import TICK_SECONDS
 from nomad_exporter.web import resting_clients
 from nomad_exporter.web.responder import responder
 from nomad_sim.model.cluster import Cluster

@@ -10,7 +10,7 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.events.log import EventLog
 from nomad_exporter.problems.recorder import RecordWithAlerts
-from nomad_exporter.problems.watch.watch import Watch
+from nomad_exporter.problems.watch import Watch
 from nomad_exporter.web.routes import ROUTES
 from nomad_exporter.web.self_metrics import SelfMetrics
 from nomad_exporter.web.status import overview, page

@@ -8,7 +8,7 @@ from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.output.events.event import Event
 from nomad_exporter.output.events.limits import TRUNCATED
-from nomad_exporter.problems.watch.events import verdict_event
+from nomad_exporter.problems.watch import verdict_event
 
 
 def test_fields_end_with_agent_message_and_cluster() -> None:

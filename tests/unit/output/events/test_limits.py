@@ -25,7 +25,7 @@ from nomad_exporter.output.events.limits import (
     BurstCombiner,
     RateLimiter,
 )
-from nomad_exporter.problems.watch.events import about_cluster, cluster_kind, verdict_event
+from nomad_exporter.problems.watch import about_cluster, cluster_kind, verdict_event
 
 NAMES = [f"c{number}" for number in range(1, 413)]
 FAILED_FIELDS = {"event": "poll_failed", "reason": "refused"}

@@ -17,9 +17,9 @@ from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.models import Member, Members
 from nomad_exporter.nomad.sources import MEMBERS, SELF
 from nomad_exporter.output.events.event import DatedEvent, Event, EventKind
-from nomad_exporter.output.events.limits import BURST_SECONDS
-from nomad_exporter.output.events.log import MAX_EQUAL_LINES, TRUNCATED, BurstCombiner, EventLog
-from nomad_exporter.problems.watch.events import about_cluster, cluster_kind, verdict_event
+from nomad_exporter.output.events.limits import BURST_SECONDS, MAX_EQUAL_LINES, TRUNCATED, BurstCombiner
+from nomad_exporter.output.events.log import EventLog
+from nomad_exporter.problems.watch import about_cluster, cluster_kind, verdict_event
 from nomad_exporter.web.status.recent_changes import MAX_CHANGES, ChangeRow, recent_changes
 from nomad_exporter.web.status.words import Names
 from tests.support import fleets

@@ -24,8 +24,7 @@ from nomad_exporter.problems.situation.fleet_state import (
     KnownAgents,
     next_state,
 )
-from nomad_exporter.problems.watch.differences import find_differences, verdict_events
-from nomad_exporter.problems.watch.events import VERDICT_KINDS
+from nomad_exporter.problems.watch import VERDICT_KINDS, find_differences, verdict_events
 from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead, leaderless, without
 from tests.support.sentences import unhealthy_server
 

@@ -12,9 +12,8 @@ import pytest
 from nomad_exporter.agents.events import AgentChange, poll_event
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.output.events.event import Event
-from nomad_exporter.output.events.limits import BURST_SECONDS
-from nomad_exporter.output.events.log import MAX_EQUAL_LINES, MAX_LINES, TRUNCATED, WINDOW_SECONDS
-from nomad_exporter.problems.watch.watch import MAX_SILENT_AGENTS, Watch
+from nomad_exporter.output.events.limits import BURST_SECONDS, MAX_EQUAL_LINES, MAX_LINES, TRUNCATED, WINDOW_SECONDS
+from nomad_exporter.problems.watch import MAX_SILENT_AGENTS, Watch
 from tests.support.answers import AGENT
 from tests.support.fleets import client, cluster, dead
 from tests.support.schedules import Calls, recorded_log

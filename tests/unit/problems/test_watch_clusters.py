@@ -15,8 +15,7 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.events.event import Event, EventKind
 from nomad_exporter.problems.situation.fleet_state import KnownClusters, update_clusters
-from nomad_exporter.problems.watch.differences import cluster_events
-from nomad_exporter.problems.watch.events import CLUSTER_LINES
+from nomad_exporter.problems.watch import CLUSTER_LINES, cluster_events
 from tests.support.answers import REFUSED, agent
 from tests.support.fleets import (
     AT,
