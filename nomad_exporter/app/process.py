@@ -24,7 +24,7 @@ from nomad_exporter.http_server.listen import address_of
 from nomad_exporter.http_server.server import CallSoon, Listener, serve
 from nomad_exporter.http_server.systemd import alive_interval, notifier
 from nomad_exporter.nomad.sizes import MIB
-from nomad_exporter.problems.alerts.speed import SPEED_VARIABLE
+from nomad_exporter.problems.alerts.context import SPEED_VARIABLE
 
 _log = logs.get_logger(__name__)
 

@@ -1,4 +1,4 @@
-"""A problem as a value."""
+"""A problem as a value, and which part of a cluster it shows to be at fault."""
 
 from __future__ import annotations
 
@@ -334,3 +334,21 @@ def as_read(problem: Problem, evidence: Iterable[RegionJobs], now: Instant) -> I
     """Return the problem, marked as last seen if one of the reads of jobs that show it is out of date."""
     outdated = [entry.read_at(now) for entry in evidence if entry.outdated]
     return as_last_seen([problem], min(outdated)) if outdated else [problem]
+
+
+def fault_of(problem: Problem) -> FaultyPart:
+    """Return the part that is at fault. For an effect, that is the part of its cause."""
+    if problem.cause:
+        return fault_of(problem.cause)
+    usual = problem.kind.value.fault
+    if usual is FaultyPart.SERVERS and problem.about.is_only_client:
+        return FaultyPart.CLIENTS
+    if usual is FaultyPart.JOB and problem.about.job:
+        return _of_job(problem.about.job)
+    return usual
+
+
+def _of_job(judged: JudgedJob) -> FaultyPart:
+    """Return what the job's own evidence shows. That holds even if the nodes are not monitored."""
+    trouble = judged.verdict.trouble
+    return trouble.to_repair.cause.row.fault if trouble else FaultyPart.JOB

@@ -11,9 +11,8 @@ from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.output.events.event import Category, Entity, Event, EventKind
 from nomad_exporter.output.reports.remedy import Remedy
-from nomad_exporter.problems.alerts.context import Context, usual_curl
+from nomad_exporter.problems.alerts.context import Context, speed_up, usual_curl
 from nomad_exporter.problems.alerts.lifecycle import Alerts, as_stalled, next_alerts
-from nomad_exporter.problems.alerts.speed import speed_up
 from nomad_exporter.problems.finders.all_problems import find_problems, worst_first
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, as_last_seen, since_instant, with_causes_from

@@ -10,9 +10,8 @@ from typing import Any, NamedTuple
 from nomad_exporter.base.text import format_count, printable
 from nomad_exporter.output.reports.remedy import NO_REMEDY
 from nomad_exporter.output.reports.report import CheckState, Report
-from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import BLIND, NOT_MONITORED
-from nomad_exporter.problems.problem import Problem, ProblemKey
+from nomad_exporter.problems.problem import Problem, ProblemKey, fault_of
 from nomad_exporter.problems.record.exported import cause_label, remedy_of, title_of
 from nomad_exporter.problems.record.record import Record
 from nomad_exporter.problems.selection import IsSelected, with_causes_and_effects

@@ -87,7 +87,7 @@ class KindRow(NamedTuple):
 
     severity: Severity
     fault: FaultyPart
-    """``faults.py`` corrects this part if the evidence points to another one."""
+    """``fault_of`` corrects this part if the evidence points to another one."""
 
     areas: Sequence[Area]
     """The areas of a problem that is not about a client."""

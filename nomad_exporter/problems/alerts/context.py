@@ -1,11 +1,14 @@
-"""What the predicates of an alert can ask beside its own problem, such as whether the region has a leader."""
+"""What the predicates of an alert can ask beside its own problem, such as whether the region has a leader.
+
+In the demo, whose incidents take minutes, a context runs faster than real time. The record keeps its real waits.
+"""
 
 from __future__ import annotations
 
 import shlex
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
@@ -19,6 +22,7 @@ from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF, AgentSource
 from nomad_exporter.problems.finders.agents import find_unreadable_regions
+from nomad_exporter.problems.finders.nodes import MAINTENANCE_SECONDS, REBOOT_SECONDS
 from nomad_exporter.problems.kinds import MISSING_NODES, Kind
 from nomad_exporter.problems.problem import ExportedProblem, PendingAllClear, Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.situation.detection import Detection, find_detection
@@ -36,6 +40,15 @@ _SHOWN_BY: Mapping[Kind, AgentSource[Any]] = {Kind.CLIENT_SILENT: HEALTH, Kind.A
 """The source whose poll shows each fault of a client."""
 
 _ByKind = Mapping[tuple[RegionKey, Kind], Sequence[Problem]]
+
+SPEED_VARIABLE = "NOMAD_SIM_ALERT_SPEED"
+"""The variable in which the demo passes the speed to its exporter. It is not a public name."""
+
+_USUAL_WAITS = {
+    **dict.fromkeys(MISSING_NODES, REBOOT_SECONDS),
+    **dict.fromkeys((Kind.NODE_INELIGIBLE, Kind.NODE_DRAINING), MAINTENANCE_SECONDS),
+}
+"""The waits of kinds that are confirmed by evidence. Most problems of jobs have none, and stay in real time."""
 
 
 def usual_curl(path: str) -> str:
@@ -261,3 +274,18 @@ def _was_leading_in_vain(server: Snapshot) -> bool:
     """Return whether a server passes ``health``, but was a stalled or hanging leader in its last answer to ``self``."""
     log = server.replication
     return server.reaches_leader and log.is_leader and (log.is_stalled or log.is_hanging)
+
+
+def speed_up(context: Context, speed: float) -> Context:
+    """Return a context in which alerts begin ``speed`` times as fast, and end without waiting for an all-clear."""
+    if speed <= 1:
+        return context
+    problems = [_confirm_early(problem, context.situation.now.wall, speed) for problem in context.problems]
+    return replace(context, problems=problems, all_clears={}, speed=speed)
+
+
+def _confirm_early(problem: Problem, now: float, speed: float) -> Problem:
+    wait = _USUAL_WAITS.get(problem.kind, problem.wait)
+    if wait is None or problem.since is None or (now - problem.since.time) * speed < wait:
+        return problem
+    return replace(problem, is_confirmed=True)

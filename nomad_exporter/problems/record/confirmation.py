@@ -29,9 +29,15 @@ from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.jobs.errors import CLIENT_ERRORS
 from nomad_exporter.jobs.read.troubles import Phase
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import Problem, ProblemKey, SymptomGroupKey, since_instant, with_causes_from
+from nomad_exporter.problems.problem import (
+    Problem,
+    ProblemKey,
+    SymptomGroupKey,
+    fault_of,
+    since_instant,
+    with_causes_from,
+)
 from nomad_exporter.problems.traits import ANY_NUMBER, STARTS_WINDOW, Severity
 
 TOGETHER = 60.0

@@ -17,7 +17,6 @@ from nomad_exporter.base.text import format_list, printable, truncate
 from nomad_exporter.jobs.causes import Cause, FaultyPart
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.reports.remedy import Remedy
-from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.kinds import DEPENDENCIES, OUTAGES, Kind
 from nomad_exporter.problems.problem import (
     MAX_JOBS,
@@ -27,6 +26,7 @@ from nomad_exporter.problems.problem import (
     Problem,
     ProblemKey,
     SymptomGroupKey,
+    fault_of,
 )
 from nomad_exporter.problems.record.confirmation import AGAIN, tell_returns
 from nomad_exporter.problems.traits import Severity

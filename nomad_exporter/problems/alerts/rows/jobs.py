@@ -32,10 +32,9 @@ from nomad_exporter.problems.alerts.rows.shared import (
     wait_of,
 )
 from nomad_exporter.problems.alerts.texts import AlertFacts, Texts
-from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.finders.jobs import PROMOTION_SECONDS
 from nomad_exporter.problems.kinds import DEPENDENCIES, Kind
-from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.problem import Problem, fault_of
 from nomad_exporter.problems.traits import Severity
 
 _RUNS_NOWHERE = (Kind.JOB_DOWN, Kind.JOB_STARTING)

@@ -10,10 +10,9 @@ from nomad_exporter.jobs.causes import PlacementReason
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.jobs.read.model import EVALUATIONS_LIMIT, STALL_SECONDS, Backlog
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.problems.faults import fault_of
 from nomad_exporter.problems.finders.scheduler import OLDER_FAULT_SECONDS
 from nomad_exporter.problems.kinds import Kind
-from nomad_exporter.problems.problem import Since
+from nomad_exporter.problems.problem import Since, fault_of
 from tests.support.job_facts import HOUR, KEY, deployment, group, hourly, loop, periodic, runs, service, trouble
 from tests.support.pages import NOW
 from tests.support.region_jobs import gap, key_of, read

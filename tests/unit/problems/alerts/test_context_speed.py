@@ -5,8 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.problems.alerts.context import Context
-from nomad_exporter.problems.alerts.speed import speed_up
+from nomad_exporter.problems.alerts.context import Context, speed_up
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, Since
 from tests.support.fleets import AT

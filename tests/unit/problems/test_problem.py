@@ -2,7 +2,7 @@
 
 import pytest
 
-from nomad_exporter.problems.faults import fault_of
+from nomad_exporter.problems.problem import fault_of
 from tests.support.node_lists import REGION, down, judged, node, with_docker_down
 from tests.support.situations import problems_of
 
