@@ -21,9 +21,9 @@ To add a problem with its alert, copy ``NomadAclOff`` and its kind ``ACL_OFF`` i
 3. If a healthy client can have the problem, test that case, and change ``profile_of`` in
    ``situation/fleet_state.py``. The exporter inspects only one client of each profile. So return ``None`` for a
    client with a problem of its own, or extend ``ClientProfile`` for a problem of a whole region.
-4. Add the alert's row to the module of its subject in ``alerts/rows/``. The alert has the texts of its problem, unless
-   you write others in that module. Then run ``make rules``.
-5. Add the runbook to ``docs/runbooks.md``.
+4. Add the alert's row to a group in the module of its subject in ``alerts/rows/``. The alert has the texts of its
+   problem, unless you write others in that module.
+5. Add the runbook to ``docs/runbooks.md``, in the order of the rules. Then run ``make rules dashboards docs``.
 6. Add a case to ``tests/simulation/lasting.py``, as its docstring explains. If the alert is critical, also list the
    case in ``FOR_EVERY_CHANGE`` of ``test_server_rules.py``.
 """

@@ -1,7 +1,6 @@
 """The watch: compares what the exporter knows with what it knew at the last tick, for the log and the timelines.
 
 Its own events are the changed verdicts about agents and the changed statuses of clusters.
-
 What a single poll changed is found by ``agents/events.py``.
 """
 

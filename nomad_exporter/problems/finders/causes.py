@@ -1,7 +1,6 @@
 """Causes: which problem is the effect of which. Two faults at the same time are not yet cause and effect.
 
-A registry, Vault or a CSI plugin is only ever a cause, because the exporter knows it only by the errors of jobs.
-
+The problems of registries, Vault and CSI plugins are found here too, because only the errors of jobs show them.
 A missing new image, a missing secret and a request that Vault denies stay faults of each job. So does the failure of a
 shared database, because Nomad does not know that dependency.
 """

@@ -4,7 +4,6 @@ The status page shows every problem at once, even a server that only reboots. Su
 so its problem is confirmed only if it lasts longer than a reboot.
 
 A fault that keeps coming back is one problem, although no single occurrence outlasts its wait.
-
 An *occurrence* is a time in which a problem is present without a pause. A problem becomes *recurring* in three cases:
 
 - It has started more often within ``STARTS_WINDOW`` than the ``normal_starts`` of its kind.
