@@ -24,6 +24,9 @@ REPAIR = 265.0
 SLOW_START = 565.0
 """The wait for a job that is starting or queued. Nomad's default ``progress_deadline`` is ten minutes."""
 
+LAUNCH_GRACE = 120.0
+"""The seconds by which a launch may be late. They cover an election, a stale read and clocks that differ."""
+
 NEVER = math.inf
 """The wait of a state that its duration does not confirm."""
 

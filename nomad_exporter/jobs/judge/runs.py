@@ -20,10 +20,7 @@ from nomad_exporter.jobs.judge.troubles import mention_new_version, next_change
 from nomad_exporter.jobs.judge.verdict import Diagnosis, JobVerdict, build_verdict
 from nomad_exporter.jobs.read.model import Ending, Job, JobKey, Outcome, Runs
 from nomad_exporter.jobs.read.troubles import Trouble
-from nomad_exporter.jobs.states import JobState
-
-LAUNCH_GRACE = 120.0
-"""The seconds by which a launch may be late. They cover an election, a stale read and clocks that differ."""
+from nomad_exporter.jobs.states import LAUNCH_GRACE, JobState
 
 _BLOCKING_RUN = Trouble(cause=Cause.BLOCKING_RUN, group="")
 

@@ -8,9 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from nomad_exporter.jobs.causes import Cause, FaultyPart
-from nomad_exporter.jobs.judge.runs import LAUNCH_GRACE
 from nomad_exporter.jobs.read.model import STALL_SECONDS, DeploymentStatus
-from nomad_exporter.jobs.states import REPAIR, REPLACEMENT, SECOND_READ, SLOW_START
+from nomad_exporter.jobs.states import LAUNCH_GRACE, REPAIR, REPLACEMENT, SECOND_READ, SLOW_START
 from nomad_exporter.problems.alerts.context import Context
 from nomad_exporter.problems.alerts.premises import Lack
 from nomad_exporter.problems.alerts.row import (
