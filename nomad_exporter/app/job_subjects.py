@@ -23,8 +23,8 @@ from nomad_exporter.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.jobs.metrics import CHECK_METRICS, job_metrics
 from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.jobs.read.model import Jobs
-from nomad_exporter.jobs.read.options import EligibleNodes, SilentNodes
-from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.jobs.read.options import EligibleNodes, JobOptions, SilentNodes
+from nomad_exporter.jobs.read.source import read_jobs
 from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.model import Nodes

@@ -10,7 +10,8 @@ from urllib.parse import parse_qs, unquote, urlsplit
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.read.endpoints.fields import filter_text
 from nomad_exporter.jobs.read.model import JobKey
-from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.read.source import read_jobs
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session

@@ -30,7 +30,8 @@ from nomad_exporter.base.clock import now
 from nomad_exporter.config.parsers import agent_url
 from nomad_exporter.drain.room.read import read_room
 from nomad_exporter.drain.room.subject import PAUSE_SECONDS, Room
-from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.read.source import read_jobs
 from nomad_exporter.nodes.judge.all_nodes import judge_nodes
 from nomad_exporter.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import Agent, Tls

@@ -12,7 +12,8 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.events import compare_jobs
 from nomad_exporter.jobs.judge.region import RegionJobs
-from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.read.source import read_jobs
 from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply

@@ -23,8 +23,9 @@ from nomad_exporter.jobs.read.endpoints.dispatched import RUNS_LIMIT
 from nomad_exporter.jobs.read.endpoints.placements import placements_request
 from nomad_exporter.jobs.read.fact_kinds import SCALE_REFRESHES
 from nomad_exporter.jobs.read.model import JobKey, Jobs
+from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.jobs.read.session import MAX_SINGLE_REQUESTS
-from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.jobs.read.source import read_jobs
 from nomad_exporter.jobs.states import JobState
 from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.nomad.agent import RegionKey

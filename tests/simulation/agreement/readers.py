@@ -23,7 +23,8 @@ from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.jobs.read import fact_kinds
 from nomad_exporter.jobs.read.model import Jobs
-from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.read.source import read_jobs
 from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.nodes.read.history_source import read_nodes
 from nomad_exporter.nodes.read.model import Nodes

@@ -28,7 +28,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, AgentSelf, Check, Member, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
 from nomad_exporter.output.events.event import Event
-from nomad_exporter.output.events.log import TRUNCATED
+from nomad_exporter.output.events.limits import TRUNCATED
 from tests.support.answers import AGENT, GATEWAY, HEALTHY, REFUSED, START, health, self_answer
 from tests.support.event_kinds import kinds_in
 

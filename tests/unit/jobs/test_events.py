@@ -9,7 +9,8 @@ import pytest
 
 from nomad_exporter.agents.events import AgentChange, poll_event
 from nomad_exporter.jobs.read.model import Group, Job
-from nomad_exporter.output.events.log import MAX_EQUAL_LINES, MAX_LINES, MAX_RECENT, WINDOW_SECONDS
+from nomad_exporter.output.events.limits import MAX_EQUAL_LINES, MAX_LINES, WINDOW_SECONDS
+from nomad_exporter.output.events.log import MAX_RECENT
 from tests.support.answers import AGENT
 from tests.support.region_jobs import deploying, given_up, read, service
 from tests.support.schedules import recorded_log

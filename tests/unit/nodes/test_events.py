@@ -8,7 +8,8 @@ from nomad_exporter.nodes.events import NodeChange, compare_nodes, node_event
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.node import Drain, Driver, Node
 from nomad_exporter.output.events.event import EventKind
-from nomad_exporter.output.events.log import MAX_LINES, EventLog
+from nomad_exporter.output.events.limits import MAX_LINES
+from nomad_exporter.output.events.log import EventLog
 from nomad_exporter.web.status.recent_changes import recent_changes
 from nomad_exporter.web.status.words import Names
 from tests.support.node_lists import REGION, down, judged, node, with_docker_down

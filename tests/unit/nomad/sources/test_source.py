@@ -13,7 +13,8 @@ from hypothesis import strategies as st
 
 from nomad_exporter.jobs.checks.options import CheckOptions
 from nomad_exporter.jobs.checks.source import read_checks
-from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.read.source import read_jobs
 from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.nodes.read.history_source import read_nodes
 from nomad_exporter.nodes.subject import NODES
