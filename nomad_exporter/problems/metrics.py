@@ -32,7 +32,7 @@ def _label_values(exported_problem: ExportedProblem) -> tuple[str, ...]:
     return (
         *problem.region,
         problem.kind.label,
-        problem.alert_severity,
+        problem.severity,
         "true" if problem.is_confirmed else "false",
         exported_problem.fault,
         cause_label(problem),

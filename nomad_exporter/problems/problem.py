@@ -22,7 +22,7 @@ from nomad_exporter.nomad.job_meta import meta_label
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.timeline import Timeline
-from nomad_exporter.problems.traits import Area, Severity, SymptomGroup
+from nomad_exporter.problems.traits import Area, ProblemState, Severity, SymptomGroup
 
 MAX_NAME_LENGTH = 100
 """The maximum length of a name in a notification."""
@@ -139,8 +139,8 @@ class Problem:
     reason: VerdictReason | FailureReason | None = None
     """The reason of the verdict or of the failed poll that shows the problem, if there is such a reason."""
 
-    own_severity: Severity | None = None
-    """None if the usual severity of the kind applies."""
+    own_state: ProblemState | None = None
+    """None if the usual state of the kind applies."""
 
     own_wait: float | None = None
     """None if the usual wait of the kind applies."""
@@ -198,9 +198,9 @@ class Problem:
         return str(self.reason) if self.kind is Kind.POLL_FAILING else self.about.driver
 
     @property
-    def severity(self) -> Severity:
+    def state(self) -> ProblemState:
         """How bad the problem is."""
-        return self.own_severity or self.kind.value.severity
+        return self.own_state or self.kind.value.state
 
     @property
     def wait(self) -> float | None:
@@ -246,13 +246,13 @@ class Problem:
     def is_urgent(self) -> bool:
         """Whether somebody must act now. For a job, that requires ``--verdict.critical-jobs`` to select the job."""
         if self.about.job is None:
-            return self.severity is Severity.CRITICAL
+            return self.state is ProblemState.CRITICAL
         return self.about.job.is_critical and self.kind not in (Kind.DEPLOYMENT_WAITS, Kind.JOB_UNREAD)
 
     @property
-    def alert_severity(self) -> Severity:
-        """The word for the severity in the metric, the log, the JSON and the status page. Never ``UNKNOWN``."""
-        if self.severity is Severity.NOTICE:
+    def severity(self) -> Severity:
+        """Who is notified of the problem."""
+        if self.state is ProblemState.NOTICE:
             return Severity.NOTICE
         return Severity.CRITICAL if self.is_urgent else Severity.WARNING
 
@@ -321,7 +321,7 @@ def as_last_seen(problems: Iterable[Problem], read_at: float) -> Iterator[Proble
     for problem in problems:
         if problem.last_seen is not None:
             yield problem
-        elif problem.is_confirmed or problem.severity in (Severity.CRITICAL, Severity.WARNING):
+        elif problem.is_confirmed or problem.state in (ProblemState.CRITICAL, ProblemState.WARNING):
             yield replace(
                 problem,
                 message=f"{problem.message} {_OUTDATED}",

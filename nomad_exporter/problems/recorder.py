@@ -21,7 +21,7 @@ from nomad_exporter.problems.record.record import Record, Step, all_exported, fi
 from nomad_exporter.problems.record.steady_state import SteadyState, find_steady_state
 from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.situation import Situation, reduced_situation
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import ProblemState
 
 PROBLEMS_PER_SECOND = 50
 """After a step, the next step waits one second for so many problems. So a mass failure does not keep a core busy."""
@@ -150,7 +150,7 @@ def _is_starting(record: Record, known: Knowledge, now: Instant) -> bool:
     """Return whether the exporter has just started, still lacks answers, and has met neither a fault nor a failure."""
     if record.first_look_began is None or now.since(record.first_look_began) >= START_SECONDS:
         return False
-    if any(problem.severity in (Severity.CRITICAL, Severity.WARNING) for problem in record.problems):
+    if any(problem.state in (ProblemState.CRITICAL, ProblemState.WARNING) for problem in record.problems):
         return False
     if any(discovery.failure for discovery in known.discoveries):
         return False
@@ -207,7 +207,7 @@ def _event(kind: EventKind, problem: Problem, **details: str) -> Event:
         details["returns"] = str(problem.returns)
     if problem.cause:
         details["cause"] = title_of(problem.cause, is_first=False)
-    fields = {"kind": problem.kind.label, "severity": problem.alert_severity}
+    fields = {"kind": problem.kind.label, "severity": problem.severity}
     return Event(kind, _subject_of(problem), fields, details=details)
 
 

@@ -15,7 +15,7 @@ from nomad_exporter.problems.problem import Problem, ProblemKey, fault_of
 from nomad_exporter.problems.record.exported import cause_label, remedy_of, title_of
 from nomad_exporter.problems.record.record import Record
 from nomad_exporter.problems.selection import IsSelected, with_causes_and_effects
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import ProblemState, Severity
 
 PROBLEMS_QUESTION = "problems"
 
@@ -56,11 +56,11 @@ def report_problems(record: Record, is_selected: IsSelected, least: Severity) ->
     severities = LEAST_SEVERITIES[: LEAST_SEVERITIES.index(least) + 1]
 
     def is_asked_for(problem: Problem) -> bool:
-        is_blindness = problem.severity is Severity.UNKNOWN or problem.kind in BLIND
-        return is_selected(problem) and (problem.alert_severity in severities or is_blindness)
+        is_blindness = problem.state is ProblemState.UNKNOWN or problem.kind in BLIND
+        return is_selected(problem) and (problem.severity in severities or is_blindness)
 
     audible = [problem for problem in record.problems if is_asked_for(problem) and not problem.about.is_muted]
-    confirmed = [problem for problem in audible if problem.is_confirmed and problem.severity is not Severity.UNKNOWN]
+    confirmed = [problem for problem in audible if problem.is_confirmed and problem.state is not ProblemState.UNKNOWN]
     in_doubt = [problem for problem in audible if problem.is_confirmed or record.is_in_doubt(problem)]
     if confirmed:
         answer = _no(CheckState.CRITICAL, ProblemsReason.CONFIRMED, confirmed, "")
@@ -96,10 +96,10 @@ def _yes(audible: Sequence[Problem], selected: Sequence[Problem], least: Severit
     confirmed = sum(bool(problem.is_confirmed) and not problem.about.is_muted for problem in selected)
     if confirmed:
         sentences.append(f"The filter by severity leaves out {format_count(confirmed, 'confirmed warning')}.")
-    waiting = sum(problem.severity is not Severity.NOTICE for problem in audible)
+    waiting = sum(problem.state is not ProblemState.NOTICE for problem in audible)
     if waiting:
         sentences.append(f"Normal work can still explain {format_count(waiting, 'problem')}.")
-    muted = sum(problem.about.is_muted and problem.severity is not Severity.NOTICE for problem in selected)
+    muted = sum(problem.about.is_muted and problem.state is not ProblemState.NOTICE for problem in selected)
     if muted:
         sentences.append(f"Muted jobs have {format_count(muted, 'problem')}.")
     gaps = {problem.kind: problem for problem in reversed(selected) if problem.kind in NOT_MONITORED}
@@ -113,7 +113,7 @@ def _to_dict(problem: Problem, effects: Mapping[ProblemKey | None, Sequence[Prob
     own_effects = effects.get(problem.key, ())
     return {
         "kind": problem.kind.label,
-        "severity": problem.alert_severity,
+        "severity": problem.severity,
         "confirmed": problem.is_confirmed,
         "muted": problem.about.is_muted,
         "nomad_fault": fault_of(problem),

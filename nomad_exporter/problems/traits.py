@@ -11,7 +11,7 @@ from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.nomad.models import Role
 
 
-class Severity(StrEnum):
+class ProblemState(StrEnum):
     """How bad a problem is, the worst first. It decides the colour and the line ``Status:`` of the status page."""
 
     CRITICAL = auto()
@@ -21,6 +21,14 @@ class Severity(StrEnum):
 
     NOTICE = auto()
     """Nothing is impaired, but somebody may have to act. A notice that is confirmed becomes a warning."""
+
+
+class Severity(StrEnum):
+    """Who is notified of a problem. The value is the label, the JSON key and the parameter ``severity``."""
+
+    CRITICAL = auto()
+    WARNING = auto()
+    NOTICE = auto()
 
 
 class Area(Enum):
@@ -85,7 +93,7 @@ class KindRow(NamedTuple):
     regions. ``{place}`` becomes `` in REGIONS`` if the reader could think of another region, and is empty otherwise.
     """
 
-    severity: Severity
+    state: ProblemState
     fault: FaultyPart
     """``fault_of`` corrects this part if the evidence points to another one."""
 

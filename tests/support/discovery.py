@@ -26,7 +26,7 @@ from nomad_exporter.nomad.sources import enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.situation.situation import whole_situation
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import ProblemState
 from nomad_sim.api.acl import Acl
 from nomad_sim.api.routes import NomadApi
 from tests.support.clusters import calm_cluster, client_setups, pass_time, with_fewer_messages
@@ -152,4 +152,4 @@ class Watcher:
     def faults(self):
         """Return the list of problems, without the notices."""
         problems = [each for each in find_problems(whole_situation(self.site, self.now())) if not each.is_implied]
-        return [problem for problem in problems if problem.severity is not Severity.NOTICE]
+        return [problem for problem in problems if problem.state is not ProblemState.NOTICE]

@@ -119,7 +119,7 @@ def exported_kinds() -> list[Kind]:
 def problem_kinds() -> str:
     """Return the table of these kinds, each with its usual state on the status page."""
     rows = [
-        (f"`{kind.label}`", kind.value.severity, kind.value.of_one.format(names="NAME", regions="REGION", place=""))
+        (f"`{kind.label}`", kind.value.state, kind.value.of_one.format(names="NAME", regions="REGION", place=""))
         for kind in exported_kinds()
     ]
     return format_table(("`kind`", "State", "Title"), rows)

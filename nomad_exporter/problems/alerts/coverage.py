@@ -40,7 +40,7 @@ from nomad_exporter.problems.alerts.row import AlertRow, Topic
 from nomad_exporter.problems.alerts.table import ALERTS, JOB_ALERTS, JUDGED_BY_EXPORTER
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import ANY_NUMBER, NEVER, STARTS_WINDOW, Severity
+from nomad_exporter.problems.traits import ANY_NUMBER, NEVER, STARTS_WINDOW, ProblemState
 
 EVERYTHING = "all"
 """The scope of an exporter that can judge a whole topic. It ends the alerts about what has left the configuration."""
@@ -231,7 +231,7 @@ def _has_undecided_jobs(region: RegionKey, alerts: Mapping[AlertKey, Alert], con
         return True
     for key, alert in alerts.items():
         if key.region == region and key.row.is_about_job:
-            is_waiting = alert.is_waiting and alert.problem.severity is not Severity.NOTICE
+            is_waiting = alert.is_waiting and alert.problem.state is not ProblemState.NOTICE
             if is_waiting or is_job_unknown(key, alert, context):
                 return True
     return False
@@ -298,7 +298,7 @@ def _rows_in_doubt(key: AlertKey, alert: Alert, context: Context) -> Iterable[Al
     problem = alert.problem
     if alert.is_waiting and not key.row.is_about_job:
         yield key.row
-    elif alert.is_waiting and problem.severity is not Severity.NOTICE:
+    elif alert.is_waiting and problem.state is not ProblemState.NOTICE:
         yield from JOB_ALERTS  # The fault of a job can take on another kind until it is confirmed.
 
     if problem.kind is Kind.POLL_FAILING and not context.has_answers_from(key.region):

@@ -28,7 +28,7 @@ from nomad_exporter.problems.situation.expiry import (
     has_unseen_certificate,
 )
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import ProblemState
 
 _ENABLE_ACLS = Remedy(
     "The agent may accept requests without a token. Set enabled = true in its block acl, which needs a restart. Ask "
@@ -243,4 +243,4 @@ def _problem_of_exporter(
 
 def _expiry(kind: Kind, region: RegionKey, subject: str, renewal: Renewal, remedy: Remedy, now: Instant) -> Problem:
     problem = _problem_of_expiry(kind, region, subject, renewal.certificate.expires, remedy, now)
-    return replace(problem, own_severity=Severity.CRITICAL if renewal.is_urgent else None)
+    return replace(problem, own_state=ProblemState.CRITICAL if renewal.is_urgent else None)

@@ -30,7 +30,7 @@ from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
 from nomad_exporter.problems.situation.region_nodes import last_known_nodes
 from nomad_exporter.problems.situation.silent_clients import Silence
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.problems.traits import Severity, SymptomGroup
+from nomad_exporter.problems.traits import ProblemState, SymptomGroup
 
 ELECTION_SECONDS = 30.0
 """For how long an election can make an agent not ready."""
@@ -134,7 +134,7 @@ def _verdict_problem(judged: JudgedAgent, verdict: Verdict, situation: Situation
         kind=kind,
         own_title=own_title,
         own_plural_title=own_title,
-        own_severity=Severity.CRITICAL if are_all_dead else None,
+        own_state=ProblemState.CRITICAL if are_all_dead else None,
         region=region,
         name=snapshot.agent.name,
         about=about_agent(snapshot),
@@ -183,7 +183,7 @@ def _is_vanishing(problem: Problem, situation: Situation) -> bool:
 
 def _as_notice(problem: Problem) -> Problem:
     message = f"{problem.message} {_IS_EPHEMERAL}"
-    return replace(problem, message=message, own_severity=Severity.NOTICE, is_confirmed=False)
+    return replace(problem, message=message, own_state=ProblemState.NOTICE, is_confirmed=False)
 
 
 def _is_hiccup(kind: Kind, judged: JudgedAgent, since: Since | None, now: Instant) -> bool:

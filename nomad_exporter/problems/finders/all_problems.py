@@ -15,13 +15,13 @@ from nomad_exporter.problems.finders.scheduler import problems_of_scheduler
 from nomad_exporter.problems.finders.servers import problems_of_clusters, problems_of_servers
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import ProblemState
 
-_SEVERITY_RANKS = {severity: rank for rank, severity in enumerate(Severity)}
+_STATE_RANKS = {state: rank for rank, state in enumerate(ProblemState)}
 
 
 def find_problems(situation: Situation, earlier: Sequence[Problem] = ()) -> list[Problem]:
-    """Return all problems, the worst first. Problems of one severity and kind keep the order of their finder.
+    """Return all problems, the worst first. Problems of one state and kind keep the order of their finder.
 
     The result includes the implied problems, which the record does not list.
     ``earlier`` is the result of a previous call. The finders reuse parts of it to save work, and take from it
@@ -49,9 +49,9 @@ def _ask_finders(situation: Situation, earlier: Sequence[Problem]) -> Iterator[P
 
 
 def worst_first(problems: Iterable[Problem]) -> list[Problem]:
-    """Return the problems by severity, and then by kind. Equal problems keep their order."""
+    """Return the problems by state, and then by kind. Equal problems keep their order."""
     return sorted(problems, key=_rank)
 
 
 def _rank(problem: Problem) -> tuple[int, int]:
-    return _SEVERITY_RANKS[problem.severity], problem.kind.rank
+    return _STATE_RANKS[problem.state], problem.kind.rank

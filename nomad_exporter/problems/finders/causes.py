@@ -37,7 +37,7 @@ from nomad_exporter.problems.kinds import MISSING_NODES, OUTAGES, SHORT_OF_SERVE
 from nomad_exporter.problems.problem import MAX_NAME_LENGTH, Problem, ProblemKey
 from nomad_exporter.problems.situation.cut_off_clients import CUT_OFF_REASONS
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import ProblemState
 
 NOTICE_SECONDS = 120.0
 """How long after the loss of an allocation the list of nodes may first show the loss of its node."""
@@ -331,7 +331,7 @@ _BROKEN_JOBS = frozenset(
     kind
     for kind in Kind
     if kind.value.fault is FaultyPart.JOB
-    and kind.value.severity is not Severity.NOTICE
+    and kind.value.state is not ProblemState.NOTICE
     and kind not in (Kind.CRITICAL_JOB_STOPPED, Kind.PERIODIC_JOB_OVERDUE)
 )
 """The kinds in which the allocations of a job can show a fault outside the job."""

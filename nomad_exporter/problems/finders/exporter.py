@@ -23,7 +23,7 @@ from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.region_nodes import NodesGap
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.situation.verdicts import MOVE_THE_SEED
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import ProblemState
 
 NO_AGENT_SECONDS = 120.0
 """How long discovery may find no agent to poll. Until it finds one, no fault of the cluster is noticed."""
@@ -92,7 +92,9 @@ def _problems_of_discovery(discovery: Discovery) -> Iterator[Problem]:
 
     is_blind = any(region.has_only_refused_servers for region in discovery.regions.values())
     for gap in find_refusals(discovery):
-        yield _problem(Kind.AGENTS_REFUSED, cluster, gap.message, gap.remedy, Severity.UNKNOWN if is_blind else None)
+        yield _problem(
+            Kind.AGENTS_REFUSED, cluster, gap.message, gap.remedy, ProblemState.UNKNOWN if is_blind else None
+        )
 
     # One problem for the whole region stays the same when the machines take turns at registering.
     for name, region in discovery.regions.items():
@@ -102,9 +104,9 @@ def _problems_of_discovery(discovery: Discovery) -> Iterator[Problem]:
             yield Problem(kind=Kind.NODE_ID_SHARED, region=key, message=shared.message, remedy=shared.remedy)
 
 
-def _problem(kind: Kind, cluster: str, message: str, remedy: Remedy, severity: Severity | None = None) -> Problem:
+def _problem(kind: Kind, cluster: str, message: str, remedy: Remedy, state: ProblemState | None = None) -> Problem:
     region = RegionKey(cluster, UNKNOWN_REGION)
-    return Problem(kind=kind, own_severity=severity, region=region, message=message, remedy=remedy)
+    return Problem(kind=kind, own_state=state, region=region, message=message, remedy=remedy)
 
 
 def problems_of_coverage(situation: Situation) -> Iterator[Problem]:

@@ -28,7 +28,7 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem, Since, as_last_seen, as_read
 from nomad_exporter.problems.situation.region_nodes import last_known_nodes
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.problems.traits import NEVER, Severity
+from nomad_exporter.problems.traits import NEVER, ProblemState
 
 PROMOTION_SECONDS = 3600.0
 """How long healthy canaries may wait for their promotion until they count as forgotten."""
@@ -60,19 +60,19 @@ _ADVICE = "Run the job again. If it is no longer meant to run, remove its name f
 class _Loss(NamedTuple):
     """What the lack of a capability hides, and how to grant the capability."""
 
-    severity: Severity
+    state: ProblemState
     undetected: str
     advice: str
 
 
 _LOSSES: Mapping[Capability, _Loss] = {
     Capability.READ_JOB_SCALING: _Loss(
-        Severity.UNKNOWN,
+        ProblemState.UNKNOWN,
         "whether services and system jobs run",
         "To detect that, the token in --nomad.jobs-token-file must have read-job, which includes this capability.",
     ),
     Capability.READ_JOB: _Loss(
-        Severity.NOTICE,
+        ProblemState.NOTICE,
         "the causes of faults, crash loops, failing service checks, interrupted runs, deployments, overdue and "
         "disabled periodic jobs, and system jobs that are missing on a node",
         "To detect them, the token in --nomad.jobs-token-file must have read-job.",
@@ -274,7 +274,7 @@ def _what_is_unread(region: RegionKey, jobs: Jobs) -> Iterator[Problem]:
         where = "" if is_everywhere else f" in {name_namespaces(namespaces)}"
         yield Problem(
             kind=Kind.JOBS_INCOMPLETE,
-            own_severity=loss.severity,
+            own_state=loss.state,
             region=region,
             message=f"The capability {capability} is missing{where}. Not detected: {loss.undetected}.",
             remedy=None if is_rejected else Remedy(loss.advice),

@@ -40,7 +40,7 @@ from nomad_exporter.problems.problem import (
 from nomad_exporter.problems.situation.cut_off_clients import CutOffClient
 from nomad_exporter.problems.situation.region_nodes import FailingClient, NodesGap, find_failing_clients
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import ProblemState
 
 MAINTENANCE_SECONDS = 2 * 3600.0
 """How long a maintenance may take before it counts towards ``MAINTENANCE_SHARE``."""
@@ -91,15 +91,15 @@ _HANG = ErrorRow(
 
 
 class _Escalation(NamedTuple):
-    """A severity above the usual severity of a kind, and the sentence that explains it."""
+    """A state above the usual state of a kind, and the sentence that explains it."""
 
-    severity: Severity
+    state: ProblemState
     finding: str
 
 
-_OUTAGE = _Escalation(Severity.CRITICAL, "Most nodes of the region are missing.")
+_OUTAGE = _Escalation(ProblemState.CRITICAL, "Most nodes of the region are missing.")
 _LONG_MAINTENANCE = _Escalation(
-    Severity.WARNING, "At least half of the region's running nodes have been in maintenance for over two hours."
+    ProblemState.WARNING, "At least half of the region's running nodes have been in maintenance for over two hours."
 )
 
 
@@ -140,7 +140,7 @@ def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situatio
             remedy=client.remedy if client else node_remedy(judged, region.name),
             reason=VerdictReason.SERVERS_UNREACHABLE if client else None,
             is_confirmed=_is_confirmed(judged, nodes, read_at + skew, is_escalated=escalation is not None),
-            own_severity=escalation.severity if escalation else None,
+            own_state=escalation.state if escalation else None,
         )
     yield from _unlisted_clients(region, situation, read_at)
     for judged in nodes.with_unhealthy_drivers:

@@ -242,7 +242,7 @@ def _missing_voters(cluster: ClusterState, unnamed: Verdict | None, *, is_repeat
             _problem(Kind.VOTERS_MISSING, cluster.key, unnamed.message),
             remedy=unnamed.remedy,
             reason=unnamed.reason,
-            own_severity=Kind.AGENT_SILENT.value.severity,
+            own_state=Kind.AGENT_SILENT.value.state,
             own_wait=Kind.AGENT_SILENT.value.wait,
         )
     else:

@@ -37,7 +37,7 @@ from nomad_exporter.problems.problem import (
     since_instant,
     with_causes_from,
 )
-from nomad_exporter.problems.traits import ANY_NUMBER, STARTS_WINDOW, Severity
+from nomad_exporter.problems.traits import ANY_NUMBER, STARTS_WINDOW, ProblemState
 
 TOGETHER = 60.0
 """Problems with the same fault that begin within so many seconds are one incident, such as the loss of a rack."""
@@ -110,13 +110,13 @@ def _may_recover_elsewhere(problem: Problem) -> bool:
 
 
 def _is_broken_job(problem: Problem) -> bool:
-    return problem.about.job_key is not None and problem.severity is not Severity.NOTICE
+    return problem.about.job_key is not None and problem.state is not ProblemState.NOTICE
 
 
 def _decided(problem: Problem, *, is_confirmed: bool) -> Problem:
-    if is_confirmed and problem.severity is Severity.NOTICE:
+    if is_confirmed and problem.state is ProblemState.NOTICE:
         # Somebody is notified, so the status page must not be ok.
-        return replace(problem, is_confirmed=True, own_severity=Severity.WARNING)
+        return replace(problem, is_confirmed=True, own_state=ProblemState.WARNING)
     if problem.is_confirmed is is_confirmed:
         return problem
     return replace(problem, is_confirmed=is_confirmed)
@@ -150,7 +150,7 @@ def _begun_together(problems: Sequence[Problem], confirmed: set[ProblemKey]) -> 
 
 
 def _can_share_incident(problem: Problem) -> bool:
-    if problem.severity is Severity.NOTICE or _may_recover_elsewhere(problem):
+    if problem.state is ProblemState.NOTICE or _may_recover_elsewhere(problem):
         return False
     if problem.about.node or problem.about.job:
         return fault_of(problem) in _SHARED_FAULTS
@@ -315,7 +315,7 @@ def _worst_recurring(histories: Iterable[ProblemHistory]) -> Mapping[SymptomGrou
 
 def _is_covered(problem: Problem, worst: Mapping[SymptomGroupKey, Problem]) -> bool:
     """Return whether a problem is only a milder symptom of a recurring problem."""
-    if not worst or problem.severity is Severity.NOTICE:
+    if not worst or problem.state is ProblemState.NOTICE:
         return False
     recurring = worst.get(problem.symptom_group_key)
     return recurring is not None and recurring.kind.rank < problem.kind.rank

@@ -29,7 +29,7 @@ from nomad_exporter.problems.problem import (
     fault_of,
 )
 from nomad_exporter.problems.record.confirmation import AGAIN, tell_returns
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import ProblemState
 
 MAX_RETURNS = 10
 """The highest number of returns that a summary states. Each other summary is a new series."""
@@ -81,7 +81,7 @@ def to_exported(problems: Sequence[Problem]) -> list[ExportedProblem]:
 
 def _is_routine(problem: Problem) -> bool:
     """Return whether a problem is harmless unless it lasts. After a start, thousands of jobs can be unread."""
-    return problem.severity is Severity.NOTICE or problem.kind is Kind.JOB_UNREAD
+    return problem.state is ProblemState.NOTICE or problem.kind is Kind.JOB_UNREAD
 
 
 def cause_label(problem: Problem) -> str:
@@ -189,7 +189,7 @@ def _may_need_all_clear(problem: Problem, old: Container[SymptomGroupKey]) -> bo
         return False
     if problem.is_confirmed:
         return True
-    return problem.symptom_group_key in old and problem.severity is not Severity.NOTICE and not problem.is_excused
+    return problem.symptom_group_key in old and problem.state is not ProblemState.NOTICE and not problem.is_excused
 
 
 def _follow_unlisted(
@@ -197,7 +197,7 @@ def _follow_unlisted(
 ) -> Iterable[PendingAllClear]:
     """Yield the problems that have left the list, except those that are replaced or can no longer be seen."""
     symptoms = {
-        problem.symptom_group_key: problem for problem in reversed(problems) if problem.severity is not Severity.NOTICE
+        problem.symptom_group_key: problem for problem in reversed(problems) if problem.state is not ProblemState.NOTICE
     }
     unread = {problem.region for problem in problems if problem.kind is Kind.JOBS_UNREAD}
     for pending in unlisted:

@@ -18,7 +18,7 @@ from nomad_exporter.problems.kinds import BLIND, OUTAGES, REBOOT, Kind
 from nomad_exporter.problems.problem import ExportedProblem, PendingAllClear, Problem, ProblemKey, SymptomGroupKey
 from nomad_exporter.problems.record.confirmation import ProblemHistories, confirm, follow, with_histories
 from nomad_exporter.problems.record.exported import export_ended, next_all_clears, to_exported
-from nomad_exporter.problems.traits import Impact, Severity
+from nomad_exporter.problems.traits import Impact, ProblemState
 
 DOWN = frozenset(kind for kind in Kind if kind.value.impact is Impact.DOWN)
 """The kinds that make up a ``Downtime``."""
@@ -86,7 +86,7 @@ def _is_superseded(ongoing: OngoingProblem, problem: Problem) -> bool:
     if ongoing.problem.kind in OUTAGES and problem.reason is VerdictReason.UNKNOWN:
         return False  # Without answers to self, a lost quorum looks like a missing leader.
     are_confirmed = bool(ongoing.problem.is_confirmed and problem.is_confirmed)
-    return are_confirmed and problem.kind is not ongoing.problem.kind and problem.severity is not Severity.UNKNOWN
+    return are_confirmed and problem.kind is not ongoing.problem.kind and problem.state is not ProblemState.UNKNOWN
 
 
 def _continued(ongoing: OngoingProblem, problem: Problem, now: Instant) -> OngoingProblem:
@@ -105,7 +105,7 @@ def _continued(ongoing: OngoingProblem, problem: Problem, now: Instant) -> Ongoi
 def _next_downtime(downtime: Downtime | None, problem: Problem, now: Instant) -> Downtime | None:
     if downtime is None:
         return Downtime(problem, _start_of(problem, now)) if problem.kind in DOWN else None
-    if problem.severity is Severity.UNKNOWN:
+    if problem.state is ProblemState.UNKNOWN:
         return downtime  # The subject may still not work.
     if problem.kind not in DOWN:
         return downtime._replace(ended=downtime.ended or now)
@@ -118,7 +118,7 @@ def _informativeness(problem: Problem) -> tuple[int, ...]:
     """Return a sort key, which is greatest for the problem that says best what a fault was, and why."""
     judged = problem.about.job
     has_cause_in_job = judged is not None and judged.verdict.cause not in (None, Cause.UNKNOWN)
-    is_known = problem.severity is not Severity.UNKNOWN
+    is_known = problem.state is not ProblemState.UNKNOWN
     is_fault = not problem.is_excused
     has_cause = problem.cause is not None
     has_fault_as_cause = problem.cause is not None and not problem.cause.is_excused
@@ -163,7 +163,7 @@ def _is_worth_keeping(problem: Problem) -> bool:
     """Return whether a problem says more than its cause, and was neither normal work nor a moment of doubt."""
     if problem.repeats_its_cause or problem.is_excused:
         return False
-    return problem.severity is not Severity.UNKNOWN
+    return problem.state is not ProblemState.UNKNOWN
 
 
 def end(ongoing: OngoingProblem, now: Instant, *, has_successor: bool) -> Iterator[EndedProblem]:
@@ -260,9 +260,9 @@ class Record:
         ongoing = self.ongoing_problems.get(problem.symptom_group_key)
         if problem.kind in BLIND:
             return True
-        if ongoing is None or problem.severity is Severity.NOTICE:
+        if ongoing is None or problem.state is ProblemState.NOTICE:
             return False
-        if problem.severity is Severity.UNKNOWN and problem.since and self.at.wall - problem.since.time >= REBOOT:
+        if problem.state is ProblemState.UNKNOWN and problem.since and self.at.wall - problem.since.time >= REBOOT:
             return True
         return ongoing.is_old or bool(ongoing.problem.is_confirmed)
 
@@ -345,7 +345,7 @@ def all_exported(
 def _is_first_look_open(before: Record, problems: Iterable[Problem], now: Instant) -> bool:
     if before.first_look_began is None or now.since(before.first_look_began) >= FIRST_LOOK_SECONDS:
         return False
-    return any(problem.severity is Severity.UNKNOWN for problem in problems)
+    return any(problem.state is ProblemState.UNKNOWN for problem in problems)
 
 
 def _note_reported(record: Record, reported: Container[SymptomGroupKey]) -> dict[SymptomGroupKey, OngoingProblem]:
@@ -367,7 +367,7 @@ def _leading_problems(problems: Iterable[Problem]) -> Mapping[SymptomGroupKey, P
     """Return the worst confirmed problem of each symptom group, or else its worst problem. Ignore notices."""
     leading: dict[SymptomGroupKey, Problem] = {}
     for problem in problems:
-        if problem.severity is Severity.NOTICE:
+        if problem.state is ProblemState.NOTICE:
             continue
         key = problem.symptom_group_key
         if key not in leading or (problem.is_confirmed and not leading[key].is_confirmed):

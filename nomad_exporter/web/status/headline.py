@@ -11,7 +11,7 @@ from nomad_exporter.problems.kinds import NOT_MONITORED, Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.record.confirmation import AGAIN
 from nomad_exporter.problems.selection import causes_of_region
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import ProblemState
 
 MAX_NAMES = 3
 """How many agents, nodes or jobs a title names. The others are only counted."""
@@ -44,12 +44,12 @@ def headline(problems: Sequence[Problem], if_fine: str, *, has_several_regions: 
 
     gaps = [[problem for problem in problems if problem.kind is kind] for kind in NOT_MONITORED]
     remarks = [clause(gap) for gap in gaps if gap]
-    faults = [problem for problem in problems if problem.severity is not Severity.NOTICE]
+    faults = [problem for problem in problems if problem.state is not ProblemState.NOTICE]
     if not faults:
         return Headline(if_fine, remarks=remarks)
 
     first = faults[0]
-    if first.severity is Severity.UNKNOWN and first.cause:
+    if first.state is ProblemState.UNKNOWN and first.cause:
         # "The state is unknown" helps less than its cause, such as a missing token file. So lead with the cause.
         first = first.cause
     worst = [problem for problem in faults if title_key(problem) == title_key(first)]

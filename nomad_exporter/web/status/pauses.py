@@ -18,7 +18,7 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, with_causes_from
 from nomad_exporter.problems.record.record import Record
 from nomad_exporter.problems.situation.statuses import job_status
-from nomad_exporter.problems.traits import Area, Severity
+from nomad_exporter.problems.traits import Area, ProblemState
 
 _ADVICE = "Find out why the fault keeps coming back. If it is back:"
 
@@ -60,7 +60,7 @@ def _as_pausing(problem: Problem, read: RegionJobs | None) -> Problem:
         is_pausing=True,
         own_title=of_one,
         own_plural_title=of_several,
-        own_severity=Severity.WARNING if is_mild else problem.own_severity,
+        own_state=ProblemState.WARNING if is_mild else problem.own_state,
         remedy=replace(remedy, advice=f"{_ADVICE} {remedy.advice}") if remedy else None,
     )
 

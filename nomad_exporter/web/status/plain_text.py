@@ -158,7 +158,7 @@ def _problems_section(title: str, problems: ProblemList, base_url: str) -> list[
 def _group_lines(group: ProblemGroup, base_url: str) -> Iterator[str]:
     lead = "as a result, " if group.depth else ""
     alerting = f" ({group.alerting})" if group.alerting else ""
-    yield f"{lead}{group.severity}: {group.title}{alerting}"
+    yield f"{lead}{group.state}: {group.title}{alerting}"
     for row in group.rows:
         duration = f" ({row.duration})" if row.duration else ""
         yield f"  {row.name}{duration}: {row.problem.message}"

@@ -15,7 +15,7 @@ from nomad_exporter.problems.kinds import NOT_MONITORED
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.situation.situation import Situation
 from nomad_exporter.problems.situation.statuses import MachineStatus
-from nomad_exporter.problems.traits import Area, Severity
+from nomad_exporter.problems.traits import Area, ProblemState
 from nomad_exporter.web.status.headline import title, title_key
 from nomad_exporter.web.status.machines import Machine
 from nomad_exporter.web.status.problem_groups import tone_of_worst
@@ -81,7 +81,7 @@ def build_tiles(
         Area.JOBS: any(entry.last_known for entry in situation.jobs),
     }
     shown = [
-        problem for problem in problems if problem.severity is not Severity.NOTICE or problem.kind in NOT_MONITORED
+        problem for problem in problems if problem.state is not ProblemState.NOTICE or problem.kind in NOT_MONITORED
     ]
     tiles = []
     for area in Area:

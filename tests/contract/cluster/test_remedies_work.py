@@ -25,7 +25,7 @@ from nomad_exporter.cli.errors import ERRORS
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.situation.situation import whole_situation
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import ProblemState
 from nomad_sim.api.acl import JOB_READING, MANAGEMENT, MONITORING, Acl
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.cluster import Cluster
@@ -387,7 +387,7 @@ def monitoring(world, port):
 
 def faults_of(exporter):
     problems = find_problems(whole_situation(exporter.site, now()))
-    return [f"{each.message} {each.remedy}" for each in problems if each.severity is not Severity.NOTICE]
+    return [f"{each.message} {each.remedy}" for each in problems if each.state is not ProblemState.NOTICE]
 
 
 @contextmanager

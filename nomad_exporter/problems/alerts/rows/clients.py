@@ -34,7 +34,7 @@ from nomad_exporter.problems.finders.nodes import (
 )
 from nomad_exporter.problems.kinds import MISSING_NODES, Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import Area, Severity
+from nomad_exporter.problems.traits import Area, ProblemState
 
 _MANY_SHARE = 0.1
 """The share of missing clients above which there is a warning about them as a whole."""
@@ -154,7 +154,7 @@ def _missing_share(region: RegionKey, context: Context) -> float:
     if context.can_see_nodes(region):
         return share
     faults = context.present(region, Kind.CLIENT_SILENT, Kind.AGENT_NOT_READY, Kind.AGENT_UNKNOWN, Kind.AGENT_SILENT)
-    faults = [each for each in faults if each.severity is not Severity.NOTICE]  # An ephemeral client may vanish.
+    faults = [each for each in faults if each.state is not ProblemState.NOTICE]  # An ephemeral client may vanish.
     nodes = [context.node_of(each) for each in faults if each.about.is_only_client or each.about.node_id]
     not_ready = sum(node is None or node.condition in RUNNING for node in nodes)
     known_down = len(nodes) - not_ready

@@ -13,7 +13,7 @@ from nomad_exporter.problems.alerts.rows.shared import LOOK_AT_REMEDY, UNDISCOVE
 from nomad_exporter.problems.alerts.texts import Texts
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.traits import Severity
+from nomad_exporter.problems.traits import ProblemState
 
 _VAGUE_KINDS = (Kind.CLUSTER_DEGRADED, Kind.CLUSTER_UNKNOWN, Kind.AGENT_UNKNOWN, Kind.NODES_UNREAD, *UNDISCOVERED)
 
@@ -33,7 +33,7 @@ def _is_confirmed(problem: Problem, context: Context, seconds: float) -> bool:
 def _has_become_critical(problem: Problem, context: Context) -> bool:
     """Return whether a fault has become critical, and waits again. An all-clear would be false meanwhile."""
     symptom = context.symptom_of(problem)
-    return symptom is not None and symptom.severity is Severity.CRITICAL and not symptom.is_confirmed
+    return symptom is not None and symptom.state is ProblemState.CRITICAL and not symptom.is_confirmed
 
 
 # fmt: off

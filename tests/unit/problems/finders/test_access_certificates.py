@@ -88,7 +88,7 @@ def summaries(fleet, **fields):
 def test_severity_follows_the_time_that_is_left(side, kind, chain, severities):
     problems = problems_of(with_c1(**{side: tuple(chain)}))
 
-    assert [(problem.kind, problem.alert_severity) for problem in problems] == [(kind, each) for each in severities]
+    assert [(problem.kind, problem.severity) for problem in problems] == [(kind, each) for each in severities]
 
 
 def test_page_is_critical_while_a_certificate_expires_within_a_day():

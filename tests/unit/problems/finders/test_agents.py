@@ -62,7 +62,7 @@ def test_client_that_answers_only_health_is_silent_since_its_last_other_answer()
 def test_poll_error_is_named_by_the_failed_poll():
     [problem] = problems(*(failed(source, FailureReason.UNAUTHORIZED, "HTTP 403") for source in (HEALTH, SELF)))
 
-    assert (problem.severity, problem.reason) == ("unknown", FailureReason.UNAUTHORIZED)
+    assert (problem.state, problem.reason) == ("unknown", FailureReason.UNAUTHORIZED)
     assert "HTTP 403" in problem.message
     assert problem.remedy.advice.startswith(FAILURE_REASONS[FailureReason.UNAUTHORIZED].remedy)
 
@@ -70,7 +70,7 @@ def test_poll_error_is_named_by_the_failed_poll():
 def test_failed_poll_of_a_ready_agent_is_a_notice():
     [problem] = problems(*SERVER, failed(AUTOPILOT, FailureReason.UNAUTHORIZED, "HTTP 403"))
 
-    assert (problem.severity, problem.message) == ("notice", "Poll of autopilot failed (HTTP 403).")
+    assert (problem.state, problem.message) == ("notice", "Poll of autopilot failed (HTTP 403).")
     assert problem.remedy.advice == FAILURE_REASONS[FailureReason.UNAUTHORIZED].remedy
 
 

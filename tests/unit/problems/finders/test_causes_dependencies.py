@@ -64,7 +64,7 @@ def test_shared_fault_is_confirmed_with_its_first_job_and_names_the_reason_and_t
     assert vault.problem.remedy.advice.endswith("(nomad job eval -force-reschedule JOB).")
     assert vault.remedy.command == "nomad job status -region=global -namespace=default a"
     assert vault.problem.remedy.command.startswith("nomad alloc status")
-    told = {(each.problem.name, each.fault, each.problem.alert_severity) for each in stack.record.exported}
+    told = {(each.problem.name, each.fault, each.problem.severity) for each in stack.record.exported}
     assert told == {("", "vault", "warning"), ("default/a", "vault", "warning"), ("default/b", "vault", "critical")}
     assert all(each.problem.is_confirmed for each in stack.record.exported)
 

@@ -15,7 +15,7 @@ SPOT = EphemeralNodes(pools=frozenset({"spot"}))
 
 def findings(*nodes):
     problems = problems_of(nodes={REGION: judged(*nodes, ephemeral=SPOT)})
-    return [(problem.kind, problem.name, problem.severity) for problem in problems]
+    return [(problem.kind, problem.name, problem.state) for problem in problems]
 
 
 @pytest.mark.parametrize(("ready", "severity"), [(1, "critical"), (2, "warning")])
@@ -36,4 +36,4 @@ def test_silence_is_only_a_notice_until_the_servers_can_have_noticed_a_death(poo
 
     [problem] = problems_of(fleet, nodes={REGION: judged(node("c1", pool=pool), ephemeral=SPOT)})
 
-    assert (problem.kind, problem.severity, problem.is_confirmed) == (Kind.CLIENT_SILENT, severity, is_confirmed)
+    assert (problem.kind, problem.state, problem.is_confirmed) == (Kind.CLIENT_SILENT, severity, is_confirmed)

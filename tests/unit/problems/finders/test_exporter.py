@@ -29,11 +29,11 @@ def test_token_that_may_do_too_much_is_one_notice_with_its_remedy(excess: Excess
     [problem] = find_problems(situation_of_agents(site_of(store), store.entries(), NOW))
 
     assert problem.message.startswith(message)
-    assert (problem.severity, problem.remedy.advice) == ("notice", excess.remedy)
+    assert (problem.state, problem.remedy.advice) == ("notice", excess.remedy)
 
 
 def test_failed_reload_is_a_warning_of_each_cluster():
     [problem] = problems_of(failed_reloads={"web configuration"})
 
-    assert (problem.kind.label, problem.severity, problem.region.cluster) == ("reload_failed", "warning", "default")
+    assert (problem.kind.label, problem.state, problem.region.cluster) == ("reload_failed", "warning", "default")
     assert problem.message == "The exporter still uses its previous web configuration."

@@ -78,7 +78,7 @@ def test_deployments_are_notices_and_those_that_wait_come_first():
     problems = problems_of(jobs=[read(*jobs)])
 
     assert [problem.message for problem in problems] == [f"{judge_job(job, NOW.wall).summary}." for job in jobs]
-    assert {(problem.severity, problem.since.time) for problem in problems} == {("notice", NOW.wall - 60)}
+    assert {(problem.state, problem.since.time) for problem in problems} == {("notice", NOW.wall - 60)}
 
 
 def test_missing_capabilities_are_named_with_their_namespaces_and_effects():
@@ -94,7 +94,7 @@ def test_missing_capabilities_are_named_with_their_namespaces_and_effects():
     assert scaling.message.startswith("The capability read-job-scaling is missing in the namespace lab. Not detected: ")
     assert details.message.startswith("The capability read-job is missing. Not detected: the causes")
     assert "--nomad.jobs-token-file must have read-job" in details.remedy.advice
-    assert (scaling.severity, job.severity, details.severity) == ("unknown", "unknown", "notice")
+    assert (scaling.state, job.state, details.state) == ("unknown", "unknown", "notice")
     assert job.name == "lab/db"
 
 
@@ -127,7 +127,7 @@ def test_fault_outlasts_the_read_that_showed_it():
 
     down, unknown = problems_of(jobs=[replace(gap(GapReason.OUTDATED), outdated=last.known)])
 
-    assert (down.name, down.severity, unknown.kind) == ("shop/payments", "critical", Kind.JOBS_UNREAD)
+    assert (down.name, down.state, unknown.kind) == ("shop/payments", "critical", Kind.JOBS_UNREAD)
     assert down.message.endswith(" This was last seen in a read that is out of date.")
 
 

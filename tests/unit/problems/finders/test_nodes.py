@@ -25,7 +25,7 @@ def test_worst_nodes_come_first_each_with_its_command():
 
     problems = problems_of(nodes={RegionKey("default", "west"): nodes})
 
-    assert [(problem.kind.name.lower(), problem.severity, problem.remedy.command) for problem in problems] == [
+    assert [(problem.kind.name.lower(), problem.state, problem.remedy.command) for problem in problems] == [
         ("node_lost", "warning", "nomad node status -region=west id-e"),
         ("node_disconnected", "warning", "nomad node status -region=west id-d"),
         ("driver_unhealthy", "warning", "nomad node status -verbose -region=west id-c"),
@@ -61,7 +61,7 @@ def test_maintenance_is_a_fault_only_if_long_and_large(ready, seconds, severity)
 
     problems = problems_of(nodes={REGION: nodes})
 
-    assert [problem.severity for problem in problems] == [severity, severity]
+    assert [problem.state for problem in problems] == [severity, severity]
     assert problems[0].message.endswith("for over two hours.") is (severity == "warning")
     assert [problem.is_confirmed for problem in problems] == [severity == "warning"] * 2
 

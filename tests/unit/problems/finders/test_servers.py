@@ -124,7 +124,7 @@ def test_fewer_voters_than_planned_are_a_notice_at_first():
 
     [problem] = problems_of(fleet)
 
-    assert (problem.severity, problem.message) == ("notice", "The cluster has 3 voters, but its bootstrap_expect is 5.")
+    assert (problem.state, problem.message) == ("notice", "The cluster has 3 voters, but its bootstrap_expect is 5.")
 
 
 def test_grown_cluster_misses_its_third_server_although_the_leader_expects_one():

@@ -341,7 +341,7 @@ def test_confirmed_notice_is_a_warning():
 
     [young], [lasting] = (Recording(problem(Kind.POLL_FAILING, since=since)).record.problems for since in (None, old))
 
-    assert (young.severity, lasting.severity) == ("notice", "warning")
+    assert (young.state, lasting.state) == ("notice", "warning")
 
 
 def test_finder_that_forgets_to_confirm_is_an_error_and_no_silence():

@@ -32,7 +32,7 @@ def test_servers_behind_a_firewall_are_one_warning():
     fleet = behind_firewall(1, 2)
 
     assert str(overview_of(fleet).headline) == "s1, s2 cannot be reached by the exporter"
-    assert [(problem.name, problem.severity) for problem in roots(fleet)] == [("s1", "warning"), ("s2", "warning")]
+    assert [(problem.name, problem.state) for problem in roots(fleet)] == [("s1", "warning"), ("s2", "warning")]
     assert exported_of(fleet)[0].summary == (
         "s1 cannot be reached by the exporter in default/global: the cluster has a quorum, and gossip reports the "
         "server as alive. No other server may stop."

@@ -9,7 +9,7 @@ import pytest
 from nomad_exporter.output.reports.remedy import Remedy
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.region_nodes import NodesGap
-from nomad_exporter.problems.traits import NEVER, Severity
+from nomad_exporter.problems.traits import NEVER, ProblemState
 from nomad_exporter.web.status.problem_groups import MAX_ALL_PROBLEMS, MAX_PROBLEMS, arrange
 from tests.support.node_lists import REGION, down, judged
 from tests.support.pages import NOW
@@ -30,7 +30,7 @@ def test_cause_has_the_place_of_its_worst_effect_and_hides_no_effect():
 def test_outage_comes_first_with_its_effects_although_it_has_a_cause():
     overview = overview_of(with_dead("s2", "s3"), nodes={REGION: NodesGap()}, jobs=[read(given_up())])
 
-    groups = [(group.depth, group.severity, [row.name for row in group.rows]) for group in overview.problems.groups]
+    groups = [(group.depth, group.state, [row.name for row in group.rows]) for group in overview.problems.groups]
     assert groups == [
         (0, "critical", ["default/global"]),
         (1, "warning", ["s1"]),
@@ -87,10 +87,10 @@ def test_page_promises_no_alert_for_a_problem_that_raises_none():
     [dead] = problems_of(with_dead("c1"))
     problems = [
         dead,
-        replace(dead, kind=Kind.AGENT_SILENT, own_severity=Severity.CRITICAL),
+        replace(dead, kind=Kind.AGENT_SILENT, own_state=ProblemState.CRITICAL),
         replace(dead, about=dead.about._replace(is_muted=True)),
         replace(dead, own_wait=NEVER),
-        replace(dead, own_severity=Severity.NOTICE),
+        replace(dead, own_state=ProblemState.NOTICE),
     ]
 
     groups = arrange(problems, NOW, has_several_regions=False).groups
@@ -100,7 +100,7 @@ def test_page_promises_no_alert_for_a_problem_that_raises_none():
 @pytest.mark.parametrize("kind", [Kind.CLIENT_SILENT, Kind.SERVERS_CONFLICT])
 def test_critical_state_promises_a_page_only_if_its_alert_is_critical(kind):
     [dead] = problems_of(with_dead("c1"))
-    problem = replace(dead, kind=kind, own_severity=Severity.CRITICAL)
+    problem = replace(dead, kind=kind, own_state=ProblemState.CRITICAL)
 
     [quiet] = arrange([problem], NOW, has_several_regions=False).groups
     [paging] = arrange([problem], NOW, has_several_regions=False, paging={problem.key}).groups
