@@ -9,19 +9,19 @@ from typing import Any
 from nomad_exporter.agents.metrics.polls import OMITTED_FAMILIES
 from nomad_exporter.agents.metrics.render import CATALOGUE
 from nomad_exporter.agents.metrics.verdicts import CLUSTERS
-from nomad_exporter.app.job_subjects import job_subjects, room_subject
-from nomad_exporter.app.node_subject import node_subject
+from nomad_exporter.app.jobs import wire_jobs, wire_room
+from nomad_exporter.app.nodes import wire_nodes
 from nomad_exporter.base.clock import now
 from nomad_exporter.config.model import build_config
 from nomad_exporter.discovery.metrics import DISCOVERY, OMITTED_TARGETS
-from nomad_exporter.drain.room.subject import ROOM
+from nomad_exporter.drain.room.model import ROOM
 from nomad_exporter.jobs.checks import allocations
 from nomad_exporter.jobs.metrics import JOB_LABELS, job_metrics
 from nomad_exporter.jobs.read.endpoints import job_list
 from nomad_exporter.jobs.read.options import JobOptions
-from nomad_exporter.jobs.subject import CHECKS, JOBS
+from nomad_exporter.jobs.sources import CHECKS, JOBS
 from nomad_exporter.nodes.read.source import NODE_LIST
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.session import NomadRequest
 from nomad_exporter.nomad.sources import SOURCES, Source
 from nomad_exporter.output.metrics.family import Family
@@ -31,9 +31,9 @@ from nomad_exporter.regions.store import RegionStore
 from tests.support.settings import settings
 
 _CONFIG = build_config(settings(), agents=())
-_SUBJECTS = [node_subject(_CONFIG), *job_subjects(_CONFIG), room_subject(_CONFIG, RegionStore(render_listing), now, 1)]
+_SUBJECTS = [wire_nodes(_CONFIG), *wire_jobs(_CONFIG), wire_room(_CONFIG, RegionStore(render_listing), now, 1)]
 _JOB_METRICS = job_metrics(())
-_SUBJECT_METRICS = [subject.metrics for subject in _SUBJECTS]
+_SUBJECT_METRICS = [region_list.metrics for region_list in _SUBJECTS]
 
 ALL_SOURCES: tuple[Source[Any], ...] = (*SOURCES, *(each.source for each in _SUBJECTS if each.source is not ROOM))
 """The sources about an agent, followed by those about a region, except the room, whose failures are only notices."""
@@ -58,7 +58,7 @@ FAMILIES: tuple[Family[Any], ...] = (
     *BESIDE_DUE,
     *(family for metrics in _SUBJECT_METRICS for family in metrics.families),
 )
-"""The families about agents, clusters, discovery and problems, followed by the families of the subjects of regions."""
+"""The families about agents, clusters, discovery and problems, followed by the families of the region lists."""
 
 FAMILY_NAMES = frozenset(family.name for family in FAMILIES)
 

@@ -36,7 +36,7 @@ PAUSE_SECONDS = 15.0
 _log = logs.get_logger(__name__)
 
 
-class Wire(Protocol):
+class PollTransport(Protocol):
     """What a poll needs of a transport: a GET request with a timeout in seconds, and facts about its connections.
 
     ``closures`` is how often the agent has closed an idle connection. The tokens are those that were sent last.
@@ -84,20 +84,22 @@ def is_to_poll(snapshot: Snapshot, source: Source[Any]) -> bool:
     return not source.needs_leader or snapshot.reaches_leader
 
 
-def poll(source: AgentSource[A], wire: Wire, clock: Clock, seconds: float, lateness: float = 0.0) -> Reading[A]:
+def poll(
+    source: AgentSource[A], transport: PollTransport, clock: Clock, seconds: float, lateness: float = 0.0
+) -> Reading[A]:
     """Poll a source of an agent once, and return the reading."""
-    return take_reading(source, source.poll, wire, clock, seconds, lateness)
+    return take_reading(source, source.poll, transport, clock, seconds, lateness)
 
 
 def take_reading(
-    source: Source[A], read: Read[A], wire: Wire, clock: Clock, seconds: float, lateness: float = 0.0
+    source: Source[A], read: Read[A], transport: PollTransport, clock: Clock, seconds: float, lateness: float = 0.0
 ) -> Reading[A]:
     """Call ``read`` with a new session of ``seconds``, and return the outcome as a reading of ``source``.
 
     ``lateness`` is the time in seconds since the poll was due.
     """
-    session = Session(wire.get, clock, seconds)
-    closures_before = wire.closures
+    session = Session(transport.get, clock, seconds)
+    closures_before = transport.closures
     outcome = read(session)
     return Reading(
         source,
@@ -105,9 +107,9 @@ def take_reading(
         session.began,
         seconds=clock().since(session.began),
         lateness=lateness,
-        certificates=wire.certificates,
+        certificates=transport.certificates,
         size=session.transferred_size,
-        was_closed=wire.closures != closures_before,
+        was_closed=transport.closures != closures_before,
         date=session.date,
     )
 
@@ -169,7 +171,7 @@ class Poller:
     """Polls agents, and records every reading in ``store``."""
 
     store: Store[Any]
-    find_wire: Callable[[Agent], Wire | None]
+    find_transport: Callable[[Agent], PollTransport | None]
     """Returns the transport to an agent, or None if a reload has removed or changed the agent."""
     tokens: Tokens
     """Knows how long the exporter's tokens are valid, and whether they may do too much."""
@@ -194,25 +196,25 @@ class Poller:
 
     def poll(self, agent: Agent, source: AgentSource[Any], lateness: float = 0.0) -> PollOutcome:
         """Poll ``source`` once, ``lateness`` seconds after the poll was due, and record the reading."""
-        wire = self.find_wire(agent)
-        if wire is None:
+        transport = self.find_transport(agent)
+        if transport is None:
             return PollOutcome.COMPLETED
         before = self._snapshot(agent)
         if last_answer := before[SELF].answer:
-            wire.has_own_tls = bool(last_answer.tls_http)
-        reading = poll(source, wire, self.clock, self.seconds, lateness)
+            transport.has_own_tls = bool(last_answer.tls_http)
+        reading = poll(source, transport, self.clock, self.seconds, lateness)
         if isinstance(reading.outcome, Failure) and reading.seconds > self.seconds + PAUSE_SECONDS:
-            reading = poll(source, wire, self.clock, self.seconds, lateness)
+            reading = poll(source, transport, self.clock, self.seconds, lateness)
         log_poll(agent, reading)
         current = self._snapshot(agent)  # Polls of other sources may have ended meanwhile.
-        reading = with_node_name(reading, current.node_name, wire.get, self.clock, self.seconds)
-        token = wire.token
-        reading = self._with_token(agent, wire, token, reading)
+        reading = with_node_name(reading, current.node_name, transport.get, self.clock, self.seconds)
+        token = transport.token
+        reading = self._with_token(agent, transport, token, reading)
         if self.rests and agent.is_client:
             reading = structs.replace(reading, rest=self.rests[source])
         is_one_of_thousands = self.has_large_fleet and agent.is_client
         if not is_one_of_thousands:
-            reading = with_rpc_error(reading, before[SELF].answer, wire.get, self.clock, self.seconds)
+            reading = with_rpc_error(reading, before[SELF].answer, transport.get, self.clock, self.seconds)
         if source is HEALTH and _may_be_from_other_process(current, reading):
             # Poll self before the health is recorded, so that no verdict joins the answers of two processes.
             self.poll(agent, SELF)
@@ -248,15 +250,17 @@ class Poller:
             return False
         return is_first_answer_of_follower(snapshot) or find_outdated(snapshot, self.max_leader_contact) is not None
 
-    def _with_token(self, agent: Agent, wire: Wire, token: Secret | None, reading: Reading[Any]) -> Reading[Any]:
+    def _with_token(
+        self, agent: Agent, transport: PollTransport, token: Secret | None, reading: Reading[Any]
+    ) -> Reading[Any]:
         """Return ``reading`` with what is known about the token, if the agent has accepted a token."""
         answer = reading.outcome
         if not isinstance(answer, AgentSelf) or token is None or answer.acl_enabled is False:
             return reading
-        validity = self.tokens.find(agent.cluster, token, wire.get, self._seconds_left(reading))
+        validity = self.tokens.find(agent.cluster, token, transport.get, self._seconds_left(reading))
         excess = None
         if answer.acl_enabled and (agent.is_client or Role.CLIENT in answer.roles):
-            excess = self.tokens.find_excess(agent.cluster, token, wire.get, self._seconds_left(reading))
+            excess = self.tokens.find_excess(agent.cluster, token, transport.get, self._seconds_left(reading))
         return structs.replace(reading, token=validity, token_excess=excess)
 
     def _seconds_left(self, reading: Reading[Any]) -> float:

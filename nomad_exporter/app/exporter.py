@@ -15,7 +15,7 @@ from nomad_exporter.agents.poller import Poller, PollReport
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.store import Render, Store
 from nomad_exporter.app.fleet import Fleet, find_rests, poll_name, usual_interval
-from nomad_exporter.app.node_subject import node_subject
+from nomad_exporter.app.nodes import wire_nodes
 from nomad_exporter.app.runtime import SYSTEM_RUNTIME, Runtime
 from nomad_exporter.app.warnings import (
     files_for,
@@ -33,14 +33,14 @@ from nomad_exporter.discovery.discoverer import CLIENT_CHANGE_SECONDS, SERVER_CH
 from nomad_exporter.discovery.discoverer import poll_name as discovery_poll_name
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
-from nomad_exporter.drain.room.subject import PAUSE_SECONDS
+from nomad_exporter.drain.room.model import PAUSE_SECONDS
 from nomad_exporter.http_server.listen import Listen
 from nomad_exporter.http_server.server import CallSoon
 from nomad_exporter.http_server.systemd import ALIVE, READY, STOPPING, Notify, reloading
 from nomad_exporter.jobs.read.check_results import RegionChecks
-from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.jobs.sources import JOBS
 from nomad_exporter.nodes.pace import Pacer
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import Agent, RegionKey, Secret, join_host_port
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
@@ -54,14 +54,14 @@ from nomad_exporter.problems.recorder import Recorder
 from nomad_exporter.problems.situation.region_jobs import region_checks
 from nomad_exporter.problems.situation.unproven_clients import can_find_unproven_nodes, find_unproven_nodes
 from nomad_exporter.problems.watch import CALM_TICK_SECONDS, TICK_SECONDS, Watch
+from nomad_exporter.regions.lists import Listing
 from nomad_exporter.regions.metrics import render_listing
 from nomad_exporter.regions.reader import RegionReader
 from nomad_exporter.regions.store import RegionStore
-from nomad_exporter.regions.subject import Listing
 from nomad_exporter.schedule.schedule import Schedule
 from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable
+from nomad_exporter.web.app_state import AppState, ReloadError
 from nomad_exporter.web.self_metrics import SelfMetrics
-from nomad_exporter.web.site import ReloadError, Site
 
 STOP_SECONDS = 0.5
 """How long to wait for running polls to end, after their connections were closed."""
@@ -81,7 +81,7 @@ _WILDCARDS = ("", "0.0.0.0", "::")  # noqa: S104  # Nothing listens here.
 
 
 class Exporter:
-    """All parts of the exporter, and the ``site`` that serves what they know.
+    """All parts of the exporter, and the ``app_state`` that serves what they know.
 
     ``dropped_lines`` returns how many lines the log has dropped. ``file_limit`` is the limit of open files of the
     process, and ``max_descriptor`` is the highest file descriptor that polls may use. ``notify`` sends a message to
@@ -130,8 +130,8 @@ class Exporter:
         self._agents = Store(config.agents, _agent_renderer(config))
         self._regions = RegionStore(render_listing)
         self._event_log = EventLog(self._clock)
-        self._watch = Watch(self._event_log, lambda: self.site, self._clock, self._hasten_verdicts)
-        self._recorder = Recorder(lambda: self.site, self._clock, self._watch.log_changes, alert_speed, self._curl)
+        self._watch = Watch(self._event_log, lambda: self.app_state, self._clock, self._hasten_verdicts)
+        self._recorder = Recorder(lambda: self.app_state, self._clock, self._watch.log_changes, alert_speed, self._curl)
         self._sections = Sections()
 
         self._tokens = Tokens(self._clock)
@@ -150,7 +150,7 @@ class Exporter:
         self._region_reader = RegionReader(
             agents=self._agents,
             regions=self._regions,
-            find_wire=self._fleet.find_transport,
+            find_transport=self._fleet.find_transport,
             tokens=self._tokens,
             clock=self._clock,
             on_changes=self._watch.log_changes,
@@ -169,7 +169,7 @@ class Exporter:
         self._polled_discoveries = self._discoveries  # The newest ones whose agents are already being polled.
 
         self._replace_agents(config)
-        self._replace_subjects(config)
+        self._replace_region_lists(config)
         self._schedule: Schedule = runtime.schedule(
             polls=self._scheduled_polls(),
             clock=self._clock,
@@ -180,7 +180,7 @@ class Exporter:
             on_clock_step=self.self_metrics.count_clock_step,
         )
         self.request_reload = runtime.chore("reload", self.reload, ReloadError).request
-        self.site = self._build_site(config)
+        self.app_state = self._build_app_state(config)
 
     def start(self) -> None:
         """Start polling."""
@@ -213,7 +213,7 @@ class Exporter:
         """Reset systemd's watchdog if the exporter still polls. Also report readiness if that is still outstanding."""
         if not self._has_reported_ready:
             self._report_ready()
-        if self.site.is_polling(self._clock()):
+        if self.app_state.is_polling(self._clock()):
             self._notify(ALIVE)
 
     def _report_ready(self) -> None:
@@ -274,11 +274,11 @@ class Exporter:
             elif self._discoveries:
                 # Equal agents can still have new registrations or certificates, because these are not compared.
                 self._agents.replace(config.agents, waits_for_clients=not config.poll.has_large_fleet)
-            self._replace_subjects(config)
+            self._replace_region_lists(config)
             with self._polls_lock:
                 self._schedule.replace(self._scheduled_polls())
             self._polled_discoveries = self._discoveries
-            self.site = self._build_site(config)
+            self.app_state = self._build_app_state(config)
         self._watch.request_tick()
 
     def _update_discoveries(self, config: Config) -> None:
@@ -309,13 +309,13 @@ class Exporter:
         self._credentials.keep([*config.agents, *consul])
         self._fleet_config = config
 
-    def _replace_subjects(self, config: Config) -> None:
+    def _replace_region_lists(self, config: Config) -> None:
         """Configure what is read from regions, and discard what both stores know from sources that are now disabled."""
         self._regions.keep(self._agents.regions())
-        subjects = [node_subject(config, self._discoveries)]
+        region_lists = [wire_nodes(config, self._discoveries)]
         if config.jobs.clusters:
             # An exporter beside one agent reads no jobs, and saves the memory of that code.
-            from nomad_exporter.app.job_subjects import job_subjects, room_subject
+            from nomad_exporter.app.jobs import wire_jobs, wire_room
 
             find_nodes = partial(self._regions.get, source=NODES)
             find_jobs = partial(self._regions.get, source=JOBS)
@@ -327,18 +327,18 @@ class Exporter:
                 has_large_fleet=config.poll.has_large_fleet,
             )
             consul = self._fleet.consul.get if self._fleet.consul else None
-            subjects += job_subjects(
+            region_lists += wire_jobs(
                 config, find_nodes, self._find_checks, consul, find_jobs, find_silent_nodes, are_silent_nodes_known
             )
-            subjects.append(room_subject(config, self._regions, self._clock, self._room_pause))
-        self._regions.configure(subjects)
-        region_sources = [subject.source for subject in self._regions.subjects]
+            region_lists.append(wire_room(config, self._regions, self._clock, self._room_pause))
+        self._regions.configure(region_lists)
+        region_sources = [region_list.source for region_list in self._regions.region_lists]
         self._agents.keep([*_agent_sources(config), *region_sources])
-        # A subject can also be disabled for some clusters only.
-        for subject in self._regions.subjects:
+        # A region list can also be disabled for some clusters only.
+        for region_list in self._regions.region_lists:
             for region in self._agents.regions():
-                if not subject.covers(region):
-                    self._agents.clear(subject.source, [server.agent for server in self._agents.servers_of(region)])
+                if not region_list.covers(region):
+                    self._agents.clear(region_list.source, [server.agent for server in self._agents.servers_of(region)])
 
     def _find_checks(self, region: RegionKey) -> RegionChecks:
         return region_checks(region, self._agents, self._regions, self._clock())
@@ -358,7 +358,7 @@ class Exporter:
     def _build_poller(self, config: Config) -> Poller:
         return Poller(
             store=self._agents,
-            find_wire=self._fleet.find_transport,
+            find_transport=self._fleet.find_transport,
             tokens=self._tokens,
             clock=self._clock,
             seconds=config.poll.timeout,
@@ -369,8 +369,8 @@ class Exporter:
             on_report=self._follow_poll,
         )
 
-    def _build_site(self, config: Config) -> Site:
-        return Site(
+    def _build_app_state(self, config: Config) -> AppState:
+        return AppState(
             self._agents,
             config.thresholds,
             self_metrics=self.self_metrics,
@@ -412,7 +412,7 @@ class Exporter:
 
     def _follow_listing(self, listing: Listing[Any, Any]) -> None:
         self._watch.request_tick()
-        if listing.subject.source is NODES and self._fleet_config.poll.long_intervals:
+        if listing.region_list.source is NODES and self._fleet_config.poll.long_intervals:
             self._pacer.follow_nodes(listing.region, listing.answer.listed)
 
     def _follow_poll(self, report: PollReport) -> None:

@@ -19,16 +19,16 @@ from nomad_exporter.http_server.guard import Guard
 from nomad_exporter.http_server.listen import CannotListen, Listen, address_of, inherited, listen
 from nomad_exporter.http_server.protocol import ConnectionLimits
 from nomad_exporter.http_server.server import Listener
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.middleware import with_limit, with_metrics, with_prefix, without_details
 from nomad_exporter.web.responder import responder
 from nomad_exporter.web.routes import PROBE_ROUTES, build_routes
-from nomad_exporter.web.site import Site
 
 PROBE_SHARE = 1 / 3
 """The share of all connections that is reserved for the probe listener, if there is such a listener."""
 
-GetSite = Callable[[], Site]
-"""Returns the current site. A reload or a round of discovery replaces the site."""
+GetSite = Callable[[], AppState]
+"""Returns the current app state. A reload or a round of discovery replaces the app state."""
 
 
 def check_telemetry_path(config: ServerConfig) -> None:
@@ -39,28 +39,28 @@ def check_telemetry_path(config: ServerConfig) -> None:
 
 
 def open_listeners(
-    config: ServerConfig, web: CurrentWebConfig, get_site: GetSite, max_connections: int
+    config: ServerConfig, web: CurrentWebConfig, get_app_state: GetSite, max_connections: int
 ) -> list[Listener]:
     """Return the listeners that ``config`` describes. Raises ConfigError if an address cannot be used."""
     if not config.probe_listen:
-        return [_open_main(config, web, get_site, max_connections)]
+        return [_open_main(config, web, get_app_state, max_connections)]
     probe_connections = round(max_connections * PROBE_SHARE)
-    main = _open_main(config, web, get_site, max_connections - probe_connections)
-    probes = _open_probes(config, get_site, probe_connections)
+    main = _open_main(config, web, get_app_state, max_connections - probe_connections)
+    probes = _open_probes(config, get_app_state, probe_connections)
     return [main, probes]
 
 
-def _open_main(config: ServerConfig, web: CurrentWebConfig, get_site: GetSite, max_connections: int) -> Listener:
+def _open_main(config: ServerConfig, web: CurrentWebConfig, get_app_state: GetSite, max_connections: int) -> Listener:
     """Return the listener for all paths."""
     # Each middleware wraps the handler before it. So a request passes them from the bottom to the top.
     routes = build_routes(config.telemetry_path)
-    respond = responder(get_site, clock.now, routes)
+    respond = responder(get_app_state, clock.now, routes)
     respond = with_limit(respond, config.telemetry_path, config.max_requests)
     respond = with_prefix(respond, config.route_prefix, config.base_url)
     if config.web_config_file:
         respond = Guard(lambda: web.value).protect(respond)
     paths = {config.route_prefix + route.path for route in routes}
-    respond = with_metrics(respond, paths, get_site().self_metrics, time.monotonic)
+    respond = with_metrics(respond, paths, get_app_state().self_metrics, time.monotonic)
     return Listener(
         sockets=_main_sockets(config),
         application=request_response(respond),
@@ -69,13 +69,13 @@ def _open_main(config: ServerConfig, web: CurrentWebConfig, get_site: GetSite, m
     )
 
 
-def _open_probes(config: ServerConfig, get_site: GetSite, max_connections: int) -> Listener:
+def _open_probes(config: ServerConfig, get_app_state: GetSite, max_connections: int) -> Listener:
     """Return the listener for probes. It has no TLS and no passwords, because a kubelet has no credentials."""
-    respond = responder(get_site, clock.now, PROBE_ROUTES)
+    respond = responder(get_app_state, clock.now, PROBE_ROUTES)
     if not config.probe_details:
         respond = without_details(respond)
     paths = {route.path for route in PROBE_ROUTES}
-    respond = with_metrics(respond, paths, get_site().self_metrics, time.monotonic)
+    respond = with_metrics(respond, paths, get_app_state().self_metrics, time.monotonic)
     return Listener(
         sockets=_listen("probe_listen", config.probe_listen, config.socket_mode),
         application=request_response(respond),

@@ -18,7 +18,7 @@ from nomad_exporter.base.text import shorten
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.watch import WATCH_SECONDS, FileWatch
 from nomad_exporter.config.web_current import WEB_WATCH_SECONDS, CurrentWebConfig
-from nomad_exporter.drain.room.subject import PAUSE_SECONDS, PAUSE_VARIABLE
+from nomad_exporter.drain.room.model import PAUSE_SECONDS, PAUSE_VARIABLE
 from nomad_exporter.http_server.guard import WebConfig
 from nomad_exporter.http_server.listen import address_of
 from nomad_exporter.http_server.server import CallSoon, Listener, serve
@@ -77,7 +77,7 @@ def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None)
         alert_speed=float(os.environ.get(SPEED_VARIABLE, "1")),
         room_pause=float(os.environ.get(PAUSE_VARIABLE, PAUSE_SECONDS)),
     )
-    listeners = open_listeners(config.server, web, lambda: exporter.site, files.connections)
+    listeners = open_listeners(config.server, web, lambda: exporter.app_state, files.connections)
     exporter.address = address_of(listeners[0].sockets[0])
     _log_start(config, web.value, listeners, files.limit)
 
@@ -90,7 +90,7 @@ def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None)
             exporter.add_chore("watch of the configuration", WATCH_SECONDS, reload_if_changed)
         if config.server.web_config_file:
             exporter.add_chore("watch of the web configuration", WEB_WATCH_SECONDS, web.refresh)
-        full_collections = FullCollections(is_starting=lambda: exporter.site.store.pending > 0)
+        full_collections = FullCollections(is_starting=lambda: exporter.app_state.store.pending > 0)
         exporter.add_chore("garbage collection", GC_CHECK_SECONDS, full_collections.check)
         alive_seconds = alive_interval(os.environ)
         if alive_seconds:

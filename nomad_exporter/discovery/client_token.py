@@ -55,8 +55,8 @@ def _test(token: Secret, agent: Agent, context: RoundContext) -> ClientToken | F
     if answer.acl_enabled is False:
         return ClientToken(None)  # The clients need no token, and this one may manage another cluster.
     seconds_left = context.deadline.since(context.clock())
-    with context.connect(pinned) as wire:
-        session = Session(wire.get, context.clock, seconds_left / 2)
+    with context.connect(pinned) as transport:
+        session = Session(transport.get, context.clock, seconds_left / 2)
         session.request_timeout = context.timeout
         excess = read_excess(token, session)
     if isinstance(excess, Failure):

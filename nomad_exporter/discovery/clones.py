@@ -81,8 +81,8 @@ def _ask(former: FormerAddress, seed: SeedInfo, grant: Grant, context: RoundCont
     answer = context.identify(agent)
     now = context.clock()
     if isinstance(answer, Failure):
-        patience = SILENCE_SECONDS if former.has_clone else SUSPICION_SECONDS
-        return former if now.since(former.evidence_at) < patience else None
+        wait = SILENCE_SECONDS if former.has_clone else SUSPICION_SECONDS
+        return former if now.since(former.evidence_at) < wait else None
     if _is_answer_of_clone(answer, former):
         return former._replace(evidence_at=now, has_clone=True)
     return None

@@ -14,7 +14,7 @@ from nomad_exporter.discovery.cluster import Discovery, by_cluster, with_seeds
 from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network, Waiting

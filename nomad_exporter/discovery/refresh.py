@@ -28,7 +28,7 @@ from nomad_exporter.nomad.agent import Address, Agent, Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member, Role
 from nomad_exporter.nomad.sources import MEMBERS
-from nomad_exporter.regions.subject import confirmed_id
+from nomad_exporter.regions.lists import confirmed_id
 
 _NO_SERVERS = Failure(FailureReason.DECODE, "gossip has no server of the region")
 
@@ -235,11 +235,11 @@ def _best_report(
         is_last = agent is candidates[-1]
         agent_context = context if is_last else context.with_half_the_time()
         try:
-            with context.connect(agent) as wire:
-                ask: Ask = partial(agent_context.ask, wire)
+            with context.connect(agent) as transport:
+                ask: Ask = partial(agent_context.ask, transport)
                 gossip = [member for member in ask(MEMBERS.poll).members if member.region == seed.region]
                 _require_known_cluster(gossip, known_ids)
-                token = wire.token
+                token = transport.token
                 inventory = read_clients(ask, seed, gossip, cached, stored_nodes)
         except DiscoveryError as error:
             failures.append(error.failure.at(agent.address))

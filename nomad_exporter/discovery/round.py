@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Protocol
 
-from nomad_exporter.agents.poller import Wire
+from nomad_exporter.agents.poller import PollTransport
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.certificates import Chain
 from nomad_exporter.base.clock import Clock, Instant
@@ -20,7 +20,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.session import Read, Session, T
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.regions.subject import Listing
+from nomad_exporter.regions.lists import Listing
 
 MAX_SERVERS = 7
 """The most servers that one step of a round asks, one after the other."""
@@ -43,7 +43,7 @@ class Ask(Protocol):
 class RoundContext:
     """What one round of discovery works with. Durations are in seconds."""
 
-    connect: Callable[[Agent], AbstractContextManager[Wire]]
+    connect: Callable[[Agent], AbstractContextManager[PollTransport]]
     """Opens a transport to an agent, and closes it at the end of the ``with`` block."""
     clock: Clock
     timeout: float
@@ -70,12 +70,12 @@ class RoundContext:
         seconds_left = self.deadline.since(now)
         return replace(self, deadline=now + seconds_left / 2)
 
-    def ask(self, wire: Wire, read: Read[T]) -> T:
-        """Let ``read`` send its requests to the agent behind ``wire``, and return the answer. Raises DiscoveryError."""
+    def ask(self, transport: PollTransport, read: Read[T]) -> T:
+        """Let ``read`` send its requests through ``transport``, and return the answer. Raises DiscoveryError."""
         seconds_left = self.deadline.since(self.clock())
         if seconds_left <= 0:
             raise DiscoveryError(Failure(FailureReason.TIMEOUT, "no time left to discover all agents"))
-        session = Session(wire.get, self.clock, seconds_left)
+        session = Session(transport.get, self.clock, seconds_left)
         session.request_timeout = self.timeout
         outcome = read(session)
         if isinstance(outcome, Failure):
@@ -84,17 +84,17 @@ class RoundContext:
 
     def identify(self, agent: Agent) -> AgentSelf | Failure:
         """Return an agent's answer to ``self``, or the failure. Wait for at most half of the remaining time."""
-        with self.connect(agent) as wire:
-            return self._identify(wire)
+        with self.connect(agent) as transport:
+            return self._identify(transport)
 
     def identify_with_chain(self, agent: Agent) -> tuple[AgentSelf | Failure, Chain]:
         """Return the result of ``identify``, and the certificates at the agent's address, even if they are invalid."""
-        with self.connect(agent) as wire:
-            outcome = self._identify(wire)
-            return outcome, wire.certificates.peer
+        with self.connect(agent) as transport:
+            outcome = self._identify(transport)
+            return outcome, transport.certificates.peer
 
-    def _identify(self, wire: Wire) -> AgentSelf | Failure:
+    def _identify(self, transport: PollTransport) -> AgentSelf | Failure:
         try:
-            return self.with_half_the_time().ask(wire, SELF.poll)
+            return self.with_half_the_time().ask(transport, SELF.poll)
         except DiscoveryError as error:
             return error.failure

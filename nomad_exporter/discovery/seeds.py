@@ -99,8 +99,8 @@ def ask_seed(seed: Seed, previous: SeedInfo | None, context: RoundContext) -> Se
         detail = f"the agent is not in the region {agent.region}"
         remedy = "Correct the region or the address of the seed."
         raise DiscoveryError(Failure(FailureReason.OTHER_AGENT, detail, remedy=remedy))
-    with context.connect(agent) as wire:
-        members = context.ask(wire, MEMBERS.poll).members
+    with context.connect(agent) as transport:
+        members = context.ask(transport, MEMBERS.poll).members
     identity = previous.identity if previous else Identity()
     return SeedInfo(
         seed=replace(seed, agent=agent),
@@ -142,8 +142,8 @@ def ask_first_that_fits(attempts: Iterable[Agent], source: AgentSource[A], conte
     failures = []
     for attempt in attempts:
         try:
-            with context.connect(attempt) as wire:
-                return attempt, context.ask(wire, source.poll)
+            with context.connect(attempt) as transport:
+                return attempt, context.ask(transport, source.poll)
         except DiscoveryError as error:
             if error.failure.mistake is not Mistake.WRONG_NAME:
                 raise

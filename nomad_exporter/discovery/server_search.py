@@ -156,9 +156,9 @@ class ServerSearch:
             return False
         if not may_leak_to_client(server):
             return True
-        with self.context.connect(without_token(server)) as wire:
+        with self.context.connect(without_token(server)) as transport:
             try:
-                health = self.context.with_half_the_time().ask(wire, HEALTH.poll)
+                health = self.context.with_half_the_time().ask(transport, HEALTH.poll)
             except DiscoveryError:
                 return False
         return Role.SERVER in health.roles

@@ -1,4 +1,4 @@
-"""The subject ``jobs``: whether the work of a region runs as it should.
+"""The jobs of a region: whether its work runs as it should.
 
 ``states.py``, ``causes.py`` and ``errors.py`` are closed lists, in which each name has one row with all its facts.
 

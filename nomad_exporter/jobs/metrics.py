@@ -16,7 +16,7 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.job_meta import meta_label
 from nomad_exporter.output.metrics.family import Family, Samples, info, one
 from nomad_exporter.output.metrics.formats import Labels
-from nomad_exporter.regions.metrics import InRegion, SubjectMetrics, region_family
+from nomad_exporter.regions.metrics import InRegion, RegionListMetrics, region_family
 
 JOBS_PER_HOUR = 40_000
 """How many different jobs a region may have in an hour. A job with new groups, meta or node pool counts again."""
@@ -285,9 +285,9 @@ def _identity(judged: JudgedJob) -> Hashable:
 
 
 @cache
-def job_metrics(meta_keys: tuple[str, ...]) -> SubjectMetrics[JudgedJobs, JudgedJob]:
+def job_metrics(meta_keys: tuple[str, ...]) -> RegionListMetrics[JudgedJobs, JudgedJob]:
     """Return the metrics of jobs, with these keys of their ``meta`` as the labels of ``nomad_job_meta``."""
-    return SubjectMetrics(
+    return RegionListMetrics(
         region_families=_OF_THE_REGION,
         item_families=(*_OF_EACH_JOB, _meta_family(meta_keys)),
         items=lambda judged: judged.by_key.values(),
@@ -306,7 +306,7 @@ def _oldest_result(checks: SummedChecks) -> Samples:
     return one(checks.oldest.wall) if checks.oldest else ()
 
 
-CHECK_METRICS: SubjectMetrics[SummedChecks, Hashable] = SubjectMetrics(
+CHECK_METRICS: RegionListMetrics[SummedChecks, Hashable] = RegionListMetrics(
     region_families=(
         region_family(
             "nomad_cluster_checks_monitored",

@@ -13,7 +13,7 @@ from nomad_exporter.nodes.read.node import NODE_STATUSES, Node
 from nomad_exporter.nodes.read.source import NODES_LIMIT
 from nomad_exporter.output.metrics.family import Family, Samples, info, one, states, with_leading_labels
 from nomad_exporter.output.metrics.lines import name_labels
-from nomad_exporter.regions.metrics import InRegion, SubjectMetrics, region_family
+from nomad_exporter.regions.metrics import InRegion, RegionListMetrics, region_family
 
 NODES_PER_HOUR = 2 * NODES_LIMIT
 """How many different nodes a region may have in an hour. A node with new labels, as after an upgrade, counts again."""
@@ -136,7 +136,7 @@ _OF_EACH_NODE: tuple[Family[InRegion[JudgedNode]], ...] = (
     ),
 )
 
-NODE_METRICS: SubjectMetrics[JudgedNodes, JudgedNode] = SubjectMetrics(
+NODE_METRICS: RegionListMetrics[JudgedNodes, JudgedNode] = RegionListMetrics(
     region_families=(_COUNTS,),
     item_families=_OF_EACH_NODE,
     items=lambda judged: judged.nodes,

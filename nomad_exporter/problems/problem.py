@@ -9,7 +9,7 @@ from typing import NamedTuple
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, truncate
-from nomad_exporter.drain.room.subject import Room
+from nomad_exporter.drain.room.model import Room
 from nomad_exporter.jobs.causes import FaultyPart
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.judge.verdict import JudgedJob

@@ -19,8 +19,8 @@ from nomad_exporter.problems.problem import Problem, as_last_seen, since_instant
 from nomad_exporter.problems.record.exported import title_of
 from nomad_exporter.problems.record.record import Record, Step, all_exported, first_record, next_step
 from nomad_exporter.problems.record.steady_state import SteadyState, find_steady_state
-from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.situation import Situation, reduced_situation
+from nomad_exporter.problems.situation.stores import Stores
 from nomad_exporter.problems.traits import ProblemState
 
 PROBLEMS_PER_SECOND = 50
@@ -65,19 +65,19 @@ class Recorder:
 
     Only one thread at a time may call ``step``, but any thread may call ``newest``.
 
-    ``knowledge`` returns the knowledge under the current configuration. ``log`` receives the events of each step.
+    ``stores`` returns the stores under the current configuration. ``log`` receives the events of each step.
     ``curl`` returns the command that gets a path of the exporter, for the texts of alerts.
     """
 
     def __init__(
         self,
-        knowledge: Callable[[], Knowledge],
+        stores: Callable[[], Stores],
         clock: Clock,
         log: Callable[[Sequence[Event]], None],
         alert_speed: float = 1.0,
         curl: Callable[[str], str] = usual_curl,
     ) -> None:
-        self._knowledge = knowledge
+        self._stores = stores
         self._clock = clock
         self._log = log
         self._alert_speed = alert_speed
@@ -97,7 +97,7 @@ class Recorder:
         if now.since(before.at) < _pause_after(before):
             return
         try:
-            situation = reduced_situation(self._knowledge(), now)
+            situation = reduced_situation(self._stores(), now)
             step = self._next_step(situation)
             alerts = self._next_alerts(situation, step.record)
         except Exception:
@@ -131,7 +131,7 @@ class Recorder:
         """Whether the last step has found no fault, and no all-clear is waiting."""
         return not self._trouble and not self._newest.record.exported
 
-    def newest(self, known: Knowledge, now: Instant) -> RecordWithAlerts:
+    def newest(self, known: Stores, now: Instant) -> RecordWithAlerts:
         """Return the newest record with its alerts. If it is missing or out of date, return a record that says so."""
         trouble = self._trouble  # Read it first, because ``step`` clears it last.
         record, alerts = self._newest
@@ -146,7 +146,7 @@ class Recorder:
         return RecordWithAlerts(record, alerts)
 
 
-def _is_starting(record: Record, known: Knowledge, now: Instant) -> bool:
+def _is_starting(record: Record, known: Stores, now: Instant) -> bool:
     """Return whether the exporter has just started, still lacks answers, and has met neither a fault nor a failure."""
     if record.first_look_began is None or now.since(record.first_look_began) >= START_SECONDS:
         return False
@@ -162,7 +162,7 @@ def _pause_after(record: Record) -> float:
     return min(len(record.problems) / PROBLEMS_PER_SECOND, MAX_PAUSE)
 
 
-def _as_unknown(record: Record, message: str, known: Knowledge, now: Instant) -> Record:
+def _as_unknown(record: Record, message: str, known: Stores, now: Instant) -> Record:
     """Return a record with the faults that were last seen, and with a problem for each cluster that says why."""
     clusters = known.store.clusters | {discovery.cluster for discovery in known.discoveries}
     is_starting = message == _NOT_YET

@@ -30,8 +30,8 @@ from nomad_exporter.problems.situation.fleet_state import (
     known_about,
     next_state,
 )
-from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.statuses import next_timelines
+from nomad_exporter.problems.situation.stores import Stores
 
 VERDICT_KINDS: Mapping[tuple[Question, bool], EventKind] = {
     (Question.LIVE, True): EventKind("live", "agent live", is_listed=False),
@@ -178,15 +178,15 @@ def _is_new_status(old: KnownCluster | None, new: KnownCluster) -> bool:
 class Watch:
     """Finds the events of verdicts, clusters, nodes and jobs. Only one thread at a time may call ``tick``.
 
-    ``knowledge`` returns the knowledge under the current configuration.
+    ``stores`` returns the stores under the current configuration.
     ``hasten_tick`` must arrange for a call of ``tick`` within ``limits.BURST_SECONDS``.
     """
 
     def __init__(
-        self, log: EventLog, knowledge: Callable[[], Knowledge], clock: Clock, hasten_tick: Callable[[], None]
+        self, log: EventLog, stores: Callable[[], Stores], clock: Clock, hasten_tick: Callable[[], None]
     ) -> None:
         self._log = log
-        self._knowledge = knowledge
+        self._stores = stores
         self._clock = clock
         self._hasten_tick = hasten_tick
         self._is_tick_requested = False
@@ -212,13 +212,13 @@ class Watch:
         """Log what has changed since the last tick, and the events that the log has held back until now."""
         self._is_tick_requested = False
         try:
-            self._compare(self._knowledge(), self._clock())
+            self._compare(self._stores(), self._clock())
         finally:
             self._log.write_due()
             if self._log.has_bursts:
                 self.request_tick()
 
-    def _compare(self, known: Knowledge, now: Instant) -> None:
+    def _compare(self, known: Stores, now: Instant) -> None:
         before = self._state
         fleet = [entry.snapshot for entry in known.store.entries()]
         state = next_state(before, fleet, known.store.polled_clusters, now, known.thresholds, known.listed_clusters)

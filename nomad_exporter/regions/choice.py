@@ -10,7 +10,7 @@ from typing import Any
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import HEALTH, Source
-from nomad_exporter.regions.subject import raft_ids
+from nomad_exporter.regions.lists import raft_ids
 
 
 def servers_to_ask(servers: Sequence[Snapshot], source: Source[Any]) -> list[Snapshot]:

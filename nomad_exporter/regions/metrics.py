@@ -1,4 +1,4 @@
-"""The metrics of a subject, such as the nodes of a region: rendered for each answer, and joined at a scrape."""
+"""The metrics of a region list, such as the nodes of a region: rendered for each answer, and joined at a scrape."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.output.metrics.family import Family, Samples, T, with_leading_labels
 from nomad_exporter.output.metrics.formats import Labels, Section
 from nomad_exporter.output.metrics.lines import Chunks, render_table, table_sections
-from nomad_exporter.regions.subject import Listing
+from nomad_exporter.regions.lists import Listing
 
 J = TypeVar("J")
 Item = TypeVar("Item", bound=Hashable)
@@ -33,13 +33,13 @@ class RenderedListing:
     """The rendered sample lines of the ``judgement`` of one listing."""
 
     judgement: object
-    metrics: SubjectMetrics[Any, Any]
+    metrics: RegionListMetrics[Any, Any]
     region_chunks: Chunks
     item_chunks: Mapping[Hashable, Chunks]
     budget: ValueBudget[Hashable]
     """The identities of the items that were exported in this hour."""
     omitted: Mapping[str, int]
-    """The number of items that the budget left out, by the name of the subject."""
+    """The number of items that the budget left out, by the name of the region list."""
 
 
 def region_family(
@@ -54,8 +54,8 @@ def region_family(
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
-class SubjectMetrics(Generic[J, Item]):
-    """How the answers about one subject become series. A subject that is judged has its judgement as the answer."""
+class RegionListMetrics(Generic[J, Item]):
+    """How the answers about one region list become series. A list that is judged has its judgement as the answer."""
 
     region_families: tuple[Family[InRegion[J]], ...]
     """The families about the answer as a whole, such as the number of nodes."""
@@ -78,7 +78,7 @@ class SubjectMetrics(Generic[J, Item]):
 
 def render_listing(listing: Listing[Any, J], previous: RenderedListing | None) -> RenderedListing:
     """Render as many items of a listing as the budget allows. Reuse the lines of the items that have not changed."""
-    metrics: SubjectMetrics[J, Hashable] = listing.subject.metrics
+    metrics: RegionListMetrics[J, Hashable] = listing.region_list.metrics
     if previous and previous.metrics is not metrics:
         previous = None  # A reload has changed the families.
     # When the budget begins a new hour, it must admit the items of an unchanged judgement again.
@@ -101,21 +101,21 @@ def render_listing(listing: Listing[Any, J], previous: RenderedListing | None) -
         region_chunks=render_table(metrics.region_families, InRegion(listing.region, listing.judgement), {}),
         item_chunks=item_chunks,
         budget=budget,
-        omitted={listing.subject.source.name: len(identities) - len(item_chunks)},
+        omitted={listing.region_list.source.name: len(identities) - len(item_chunks)},
     )
 
 
-def _render_item(metrics: SubjectMetrics[Any, Hashable], region: RegionKey, item: Hashable) -> Chunks:
+def _render_item(metrics: RegionListMetrics[Any, Hashable], region: RegionKey, item: Hashable) -> Chunks:
     labels = metrics.item_labels(region, item)
     return render_table(metrics.item_families, InRegion(region, item), labels)
 
 
 def region_sections(listings: Iterable[RenderedListing]) -> Iterator[Section]:
     """Yield the series of what the servers know about their regions."""
-    by_subject: dict[SubjectMetrics[Any, Any], list[RenderedListing]] = {}
+    by_region_list: dict[RegionListMetrics[Any, Any], list[RenderedListing]] = {}
     for listing in listings:
-        by_subject.setdefault(listing.metrics, []).append(listing)
-    for metrics, own_listings in by_subject.items():
+        by_region_list.setdefault(listing.metrics, []).append(listing)
+    for metrics, own_listings in by_region_list.items():
         yield from table_sections(metrics.region_families, [listing.region_chunks for listing in own_listings])
         items = list(chain.from_iterable(listing.item_chunks.values() for listing in own_listings))
         yield from table_sections(metrics.item_families, items)

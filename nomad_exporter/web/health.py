@@ -28,6 +28,7 @@ from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.output.reports.report import to_dict
 from nomad_exporter.problems.situation.expected_agents import Expected, find_expected
 from nomad_exporter.problems.situation.verdicts import advise_unmonitored, judge_clusters, judge_with_advice
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.resting_clients import without_outdated
 from nomad_exporter.web.selection import (
     find_name_gap,
@@ -37,38 +38,37 @@ from nomad_exporter.web.selection import (
     select_agent,
     select_agents,
 )
-from nomad_exporter.web.site import Site
 
 MAX_FAILING = 20
 """The maximum number of agents in the list ``failing`` of a report."""
 
 
-def probe(question: Question, site: Site, request: Request, now: Instant) -> Response:
+def probe(question: Question, app_state: AppState, request: Request, now: Instant) -> Response:
     """Return the verdict ``live`` or ``ready``. Raises HTTPError if it is unclear which agents are meant."""
-    require_selection(site, request)
-    return _verdict(question, site, request, now)
+    require_selection(app_state, request)
+    return _verdict(question, app_state, request, now)
 
 
-def _verdict(question: Question, site: Site, request: Request, now: Instant) -> Response:
+def _verdict(question: Question, app_state: AppState, request: Request, now: Instant) -> Response:
     """Return a JSON report: with 200 if the verdict about every selected agent is ok, otherwise with 503.
 
     If discovery may not have found the selected agents yet, report this gap instead of verdicts about agents.
     """
-    gap = find_selection_gap(question, site, request) or find_name_gap(question, site, request)
-    entries = () if gap else select_agents(site, request, now)
+    gap = find_selection_gap(question, app_state, request) or find_name_gap(question, app_state, request)
+    entries = () if gap else select_agents(app_state, request, now)
     clusters = request.query_params.get("cluster")
     if clusters and "agent" not in request.query_params:
-        require_clusters(site, clusters)
+        require_clusters(app_state, clusters)
         entries = tuple(entry for entry in entries if entry.snapshot.agent.cluster in clusters)
-    judged_agents = judge_with_advice(site, entries, now, [question])
-    if site.pacer and question is not Question.QUORUM and "agent" in request.query_params:
-        judged_agents = without_outdated(judged_agents, site.pacer)
+    judged_agents = judge_with_advice(app_state, entries, now, [question])
+    if app_state.pacer and question is not Question.QUORUM and "agent" in request.query_params:
+        judged_agents = without_outdated(judged_agents, app_state.pacer)
     if judged_agents:
         expected = Expected(judged_agents)
         if question is Question.READY and "agent" not in request.query_params:
-            discoveries = site.discoveries_of(clusters or ())
-            expected = find_expected(judged_agents, discoveries, site.nodes(now), site.last_known_nodes())
-        report = _report(expected, question, now, site.store.shared_names)
+            discoveries = app_state.discoveries_of(clusters or ())
+            expected = find_expected(judged_agents, discoveries, app_state.nodes(now), app_state.last_known_nodes())
+        report = _report(expected, question, now, app_state.store.shared_names)
     elif gap:
         report = to_dict(build_gap_report(gap))
     else:
@@ -76,23 +76,29 @@ def _verdict(question: Question, site: Site, request: Request, now: Instant) -> 
     return _response(question, report, judged_agents, now)
 
 
-def quorum(site: Site, request: Request, now: Instant) -> Response:
+def quorum(app_state: AppState, request: Request, now: Instant) -> Response:
     """Return the verdict about the named agents, or about the only agent. Otherwise, report on each cluster.
 
     ``?cluster=NAME`` limits the report to the named clusters. Raises HTTPError for an unknown cluster.
     """
     cluster_names = dict.fromkeys(request.query_params.get("cluster", []))
-    is_about_only_agent = site.store.size <= 1 and not cluster_names
-    if request.query_params.get("agent") or is_about_only_agent or find_selection_gap(Question.QUORUM, site, request):
-        return _verdict(Question.QUORUM, site, request, now)
-    require_clusters(site, cluster_names)
-    judged_agents = judge_with_advice(site, site.store.entries(), now, [Question.QUORUM])
+    is_about_only_agent = app_state.store.size <= 1 and not cluster_names
+    if (
+        request.query_params.get("agent")
+        or is_about_only_agent
+        or find_selection_gap(Question.QUORUM, app_state, request)
+    ):
+        return _verdict(Question.QUORUM, app_state, request, now)
+    require_clusters(app_state, cluster_names)
+    judged_agents = judge_with_advice(app_state, app_state.store.entries(), now, [Question.QUORUM])
     if cluster_names:
         judged_agents = [judged for judged in judged_agents if judged.snapshot.agent.cluster in cluster_names]
-    clusters = clusters_with_quorum(judge_clusters(site, judged_agents, now))
+    clusters = clusters_with_quorum(judge_clusters(app_state, judged_agents, now))
     reports = []
     for cluster in clusters:
-        verdict = advise_unmonitored(cluster_verdict(cluster), cluster.name, site.discoveries, site.ignored_discovery)
+        verdict = advise_unmonitored(
+            cluster_verdict(cluster), cluster.name, app_state.discoveries, app_state.ignored_discovery
+        )
         reports.append(build_cluster_report(cluster, verdict, cluster.status))
     return _response(Question.QUORUM, clusters_to_dict(reports), judged_agents, now)
 
@@ -134,13 +140,13 @@ def _report(expected: Expected, question: Question, now: Instant, shared_names: 
     return {**summary, "failing": [to_dict(report) for report in reports]}
 
 
-def bridge(site: Site, request: Request, now: Instant) -> Response:
+def bridge(app_state: AppState, request: Request, now: Instant) -> Response:
     """Return the health of one agent. An invalid request gets a 400, and an unknown agent gets a 404."""
-    gap = find_selection_gap(Question.LIVE, site, request)
+    gap = find_selection_gap(Question.LIVE, app_state, request)
     if gap:
         return error_response(503, gap.message)
     try:
-        snapshot = select_agent(site, request, now).snapshot
-        return repeat_health(snapshot, request, now, site.thresholds.max_health_age)
+        snapshot = select_agent(app_state, request, now).snapshot
+        return repeat_health(snapshot, request, now, app_state.thresholds.max_health_age)
     except HTTPError as error:
         return error_response(error.status_code, error.detail)

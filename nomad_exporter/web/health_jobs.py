@@ -15,8 +15,8 @@ from nomad_exporter.jobs.report.output import jobs_to_dict
 from nomad_exporter.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.output.reports.report import OK_REASON
 from nomad_exporter.problems.situation.region_jobs import of_clusters
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.health import json_response
-from nomad_exporter.web.site import Site
 
 STATUSES: Mapping[str, int] = {
     OK_REASON: 200,
@@ -39,10 +39,10 @@ If such a name were ignored, the answer would be about all jobs, and a stopped o
 """
 
 
-def jobs(site: Site, request: Request, now: Instant) -> Response:
+def jobs(app_state: AppState, request: Request, now: Instant) -> Response:
     """Return the report on the selected jobs. Raises HTTPError for an invalid query and for an unknown cluster."""
     selection = parse_selection(request)
-    regions = _require_clusters(site.jobs(now), request.query_params.get("cluster", ()))
+    regions = _require_clusters(app_state.jobs(now), request.query_params.get("cluster", ()))
     report = report_jobs(regions, selection)
     status = STATUSES.get(report.answer.reason, 503)
     return json_response(status, {"verdict": JOBS_QUESTION, **jobs_to_dict(report)}, report.age)

@@ -21,10 +21,10 @@ from nomad_exporter.problems.report import LEAST_SEVERITIES, PROBLEMS_QUESTION, 
 from nomad_exporter.problems.selection import concerns_jobs
 from nomad_exporter.problems.situation.region_jobs import of_clusters
 from nomad_exporter.problems.traits import Area, Severity
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.health import json_response
 from nomad_exporter.web.health_jobs import STATUSES, parse_selection, single_value
 from nomad_exporter.web.selection import nodes_of, select_agents, selected_clusters
-from nomad_exporter.web.site import Site
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,15 +45,15 @@ class _Machines:
         return problem.kind in BLIND and area in problem.areas
 
 
-def problems(site: Site, request: Request, now: Instant) -> Response:
+def problems(app_state: AppState, request: Request, now: Instant) -> Response:
     """Return the report on the selected problems.
 
     Raises HTTPError for an invalid query, and for an unknown cluster or agent.
     """
-    clusters = selected_clusters(site, request)
+    clusters = selected_clusters(app_state, request)
     jobs = parse_selection(request)
     least = _least_severity(request)
-    machines = _select_machines(site, request, now)
+    machines = _select_machines(app_state, request, now)
     if machines and (jobs.job or jobs.namespace):
         raise HTTPError(400, "agent must not be combined with job or namespace")
 
@@ -64,11 +64,11 @@ def problems(site: Site, request: Request, now: Instant) -> Response:
             return machines.has(problem)
         return concerns_jobs(problem, jobs) if jobs.job or jobs.namespace else True
 
-    record = site.record(now)
+    record = app_state.record(now)
     report = report_problems(record, is_selected, least)
     answer = report.answer
     if answer.ok:
-        answer = _find_empty_selection(site, clusters, jobs, now) or answer
+        answer = _find_empty_selection(app_state, clusters, jobs, now) or answer
     age = now.since(record.at)
     document = {
         "verdict": PROBLEMS_QUESTION,
@@ -85,7 +85,7 @@ def _least_severity(request: Request) -> Severity:
     return Severity(value)
 
 
-def _select_machines(site: Site, request: Request, now: Instant) -> _Machines | None:
+def _select_machines(app_state: AppState, request: Request, now: Instant) -> _Machines | None:
     """Return the machines that ``?agent`` names, or None if it names none.
 
     Discovery stops polling a lost client after some time, so the name of a node counts, too.
@@ -94,12 +94,12 @@ def _select_machines(site: Site, request: Request, now: Instant) -> _Machines | 
     if not names:
         return None
     clusters = request.query_params.get("cluster", ())
-    unpolled = {name for name in names if not site.store.find(name)}
+    unpolled = {name for name in names if not app_state.store.find(name)}
     nodes = []
     if unpolled:
-        nodes = [judged.node for _, judged in nodes_of(site, clusters, now) if judged.node.name in unpolled]
+        nodes = [judged.node for _, judged in nodes_of(app_state, clusters, now) if judged.node.name in unpolled]
     polled = names - {node.name for node in nodes}
-    snapshots = [entry.snapshot for entry in select_agents(site, request, now, polled)] if polled else []
+    snapshots = [entry.snapshot for entry in select_agents(app_state, request, now, polled)] if polled else []
     return _Machines(
         agents={snapshot.agent.key for snapshot in snapshots},
         node_ids={*(snapshot.node_id for snapshot in snapshots), *(node.id for node in nodes)},
@@ -107,13 +107,15 @@ def _select_machines(site: Site, request: Request, now: Instant) -> _Machines | 
     )
 
 
-def _find_empty_selection(site: Site, clusters: Collection[str], jobs: JobSelection, now: Instant) -> Report | None:
+def _find_empty_selection(
+    app_state: AppState, clusters: Collection[str], jobs: JobSelection, now: Instant
+) -> Report | None:
     """Return why a selection covers nothing, as after a typo. That it has no problem is then no yes."""
-    if not site.store.size:
+    if not app_state.store.size:
         return NO_AGENT._replace(reason=ProblemsReason.UNKNOWN)
     if jobs == JobSelection():
         return None
-    answer = report_jobs(of_clusters(site.jobs(now), clusters), jobs).answer
+    answer = report_jobs(of_clusters(app_state.jobs(now), clusters), jobs).answer
     if answer.reason in tuple(SelectionReason):
         return answer
     if answer.reason == GapReason.NOT_MONITORED and (jobs.job or jobs.namespace):

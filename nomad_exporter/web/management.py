@@ -8,35 +8,35 @@ from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.gaps import find_gap
 from nomad_exporter.http_server.http import HTTPError, Request, Response, text
-from nomad_exporter.web.site import ReloadError, Site
+from nomad_exporter.web.app_state import AppState, ReloadError
 
 RELOAD_SECONDS = 10.0
 """How long a client waits for the end of a reload."""
 
 
-def healthy(site: Site, _: Request, now: Instant) -> Response:
+def healthy(app_state: AppState, _: Request, now: Instant) -> Response:
     """Return 200 if a poll has recently started or ended, whatever its outcome. Otherwise return 503."""
-    if site.is_polling(now):
+    if app_state.is_polling(now):
         return text(200, "healthy")
     return text(503, "no poll has started or ended for too long")
 
 
-def ready(site: Site, _: Request, __: Instant) -> Response:
+def ready(app_state: AppState, _: Request, __: Instant) -> Response:
     """Return 200 once ``health`` and ``self`` of every agent have been polled, successfully or not. Until then, 503.
 
     Only the agents that were configured or discovered first count, so the exporter stays ready after a reload.
     """
-    if not site.store.size:
-        gap = find_gap(Question.READY, site.discoveries)
+    if not app_state.store.size:
+        gap = find_gap(Question.READY, app_state.discoveries)
         if gap:
             return text(503, f"{gap.reason}: {gap.message}")
-    pending = site.store.pending
+    pending = app_state.store.pending
     if pending:
         return text(503, f"agents not polled yet: {pending}")
     return text(200, "ready")
 
 
-async def reload(site: Site, request: Request, _: Instant) -> Response:
+async def reload(app_state: AppState, request: Request, _: Instant) -> Response:
     """Reload the configuration.
 
     Raises HTTPError with 500 if the reload fails, and with 503 if it takes longer than ``RELOAD_SECONDS``.
@@ -44,10 +44,10 @@ async def reload(site: Site, request: Request, _: Instant) -> Response:
     """
     if "origin" in request.headers or request.headers.get("sec-fetch-site", "none") != "none":
         raise HTTPError(403, "requests of web pages are refused")
-    if site.reload is None:
+    if app_state.reload is None:
         raise HTTPError(403, "reload over HTTP is disabled: start with --web.enable-lifecycle or send SIGHUP")
     try:
-        reloading = asyncio.wrap_future(site.reload())
+        reloading = asyncio.wrap_future(app_state.reload())
         # The shield lets the reload continue after the timeout, or after the client has left.
         await asyncio.wait_for(asyncio.shield(reloading), RELOAD_SECONDS)
     except TimeoutError:

@@ -18,8 +18,8 @@ from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.http_server.http import HTTPError, Request, Response, text
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureRow
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.selection import first_value
-from nomad_exporter.web.site import Site
 from nomad_exporter.web.templates import accepts_html, render_html
 
 SECTIONS: Mapping[str, Mapping[Any, ReasonRow | FailureRow]] = {
@@ -29,7 +29,7 @@ SECTIONS: Mapping[str, Mapping[Any, ReasonRow | FailureRow]] = {
 """All reasons, by the heading of their section. ``docs/troubleshooting.md`` has the same sections."""
 
 
-def reasons(_: Site, request: Request, __: Instant) -> Response:
+def reasons(_: AppState, request: Request, __: Instant) -> Response:
     """Return all reasons: HTML for browsers, text for other clients."""
     page = _reasons_html() if accepts_html(request) else _reasons_text()
     return page.with_header("Vary", "Accept")
@@ -51,7 +51,7 @@ def _reasons_text() -> Response:
     return Response(200, "\n".join(lines).encode())
 
 
-def runbooks(_: Site, request: Request, __: Instant) -> Response:
+def runbooks(_: AppState, request: Request, __: Instant) -> Response:
     """Return the runbooks of all alerts: HTML for browsers, Markdown for other clients.
 
     ``?alert=NAME`` selects one runbook, and ``?alert=Notices`` the advice for problems that have no alert.

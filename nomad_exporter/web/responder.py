@@ -11,11 +11,11 @@ from urllib.parse import quote, urlencode
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.http_server.http import HTTPError, Request, Respond, Response
 from nomad_exporter.http_server.lanes import Lane
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.resting_clients import end_rests
 from nomad_exporter.web.route import HandlerResult, Route
 from nomad_exporter.web.routes import ROUTES
 from nomad_exporter.web.selection import with_agent_labels
-from nomad_exporter.web.site import Site
 from nomad_exporter.web.templates import accepts_html, render_error
 
 AGENT_ALIASES = frozenset({"agent", "agents", "instance", "name", "node", "server", "target"})
@@ -25,10 +25,10 @@ MAX_PARAMETERS = 1001
 """The maximum number of parameters in a query."""
 
 
-def responder(get_site: Callable[[], Site], clock: Clock, routes: Sequence[Route] = ROUTES) -> Respond:
+def responder(get_app_state: Callable[[], AppState], clock: Clock, routes: Sequence[Route] = ROUTES) -> Respond:
     """Return the function that responds to requests.
 
-    It calls ``get_site`` for each response, because a reload replaces the site.
+    It calls ``get_app_state`` for each response, because a reload replaces the app state.
     """
     lanes = defaultdict[str, Lane[HandlerResult]](Lane)
     routes_by_path = {route.path: route for route in routes}
@@ -37,21 +37,21 @@ def responder(get_site: Callable[[], Site], clock: Clock, routes: Sequence[Route
         try:
             route = _find_route(request, routes_by_path)
             _validate_query(request, route)
-            site = get_site()
-            if route.is_probe and route.has_default_agent and site.own_agent:
-                request = _with_default_agent(request, site.own_agent)
-            if route.ends_rests and site.pacer:
-                request = with_agent_labels(site, request, clock())
-                await end_rests(site.pacer, site, request, clock())
-            if route.lane and route.is_slow(site, request):
+            app_state = get_app_state()
+            if route.is_probe and route.has_default_agent and app_state.own_agent:
+                request = _with_default_agent(request, app_state.own_agent)
+            if route.ends_rests and app_state.pacer:
+                request = with_agent_labels(app_state, request, clock())
+                await end_rests(app_state.pacer, app_state, request, clock())
+            if route.lane and route.is_slow(app_state, request):
                 # On the event loop, a slow handler would delay the health probes.
-                call = partial(_handle_in_lane, route, get_site, request, clock)
+                call = partial(_handle_in_lane, route, get_app_state, request, clock)
                 # The lane alternates between an HTTP client's requests with and without ?agent.
                 # Otherwise, many scrapes of single agents would delay the scrape of all agents.
                 has_agent = "agent" in request.query
                 result = await lanes[route.lane].run(request, route.key(request), call, turn=has_agent)
             else:
-                result = _handle(route, site, request, clock())
+                result = _handle(route, app_state, request, clock())
             if isinstance(result, Response):
                 return result
             return await result
@@ -61,17 +61,19 @@ def responder(get_site: Callable[[], Site], clock: Clock, routes: Sequence[Route
     return respond
 
 
-def _handle(route: Route, site: Site, request: Request, now: Instant) -> HandlerResult:
+def _handle(route: Route, app_state: AppState, request: Request, now: Instant) -> HandlerResult:
     if route.takes_agent:
-        request = with_agent_labels(site, request, now)
-    return route.handler(site, request, now)
+        request = with_agent_labels(app_state, request, now)
+    return route.handler(app_state, request, now)
 
 
-def _handle_in_lane(route: Route, get_site: Callable[[], Site], request: Request, clock: Clock) -> HandlerResult:
+def _handle_in_lane(
+    route: Route, get_app_state: Callable[[], AppState], request: Request, clock: Clock
+) -> HandlerResult:
     """Call a handler in the thread of a lane, and turn its HTTPError into a response."""
     # If the exception left the thread, its traceback would keep the whole fleet in memory.
     try:
-        return _handle(route, get_site(), request, clock())
+        return _handle(route, get_app_state(), request, clock())
     except HTTPError as error:
         if route.is_for_people and accepts_html(request):
             return render_error(error, request)

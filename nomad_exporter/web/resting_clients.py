@@ -10,8 +10,8 @@ from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.http_server.http import Request
 from nomad_exporter.nodes.pace import Pacer
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.selection import named_snapshots
-from nomad_exporter.web.site import Site
 
 WAIT_SECONDS = 0.8
 """How long a probe waits for the polls that it has caused. The kubelet gives a probe one second by default."""
@@ -21,13 +21,13 @@ _CHECK_SECONDS = 0.01
 OUTDATED = "The exporter polls this client rarely unless probes ask about it, and the new poll has not ended yet."
 
 
-async def end_rests(pacer: Pacer, site: Site, request: Request, now: Instant) -> None:
+async def end_rests(pacer: Pacer, app_state: AppState, request: Request, now: Instant) -> None:
     """End the rest of each client that a probe names. Wait briefly for new polls if the last ones are too old."""
-    for snapshot in named_snapshots(site, request):
+    for snapshot in named_snapshots(app_state, request):
         pacer.record_probe(snapshot, now)
     loop = asyncio.get_running_loop()
     deadline = loop.time() + WAIT_SECONDS
-    while any(map(pacer.is_outdated, named_snapshots(site, request))) and loop.time() < deadline:
+    while any(map(pacer.is_outdated, named_snapshots(app_state, request))) and loop.time() < deadline:
         await asyncio.sleep(_CHECK_SECONDS)
 
 

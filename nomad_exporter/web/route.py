@@ -7,12 +7,12 @@ from dataclasses import dataclass
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.http_server.http import Request, Response
-from nomad_exporter.web.site import Site
+from nomad_exporter.web.app_state import AppState
 
 HandlerResult = Response | Awaitable[Response]
 """A response, or the coroutine of a handler that has to wait for something."""
 
-Handler = Callable[[Site, Request, Instant], HandlerResult]
+Handler = Callable[[AppState, Request, Instant], HandlerResult]
 """Returns the response to a request. Raises HTTPError to respond with an error."""
 
 
@@ -55,7 +55,7 @@ class Route:
 
     A lane runs slow handlers one at a time, outside the event loop (see ``http_server/lanes.py``).
     """
-    is_slow: Callable[[Site, Request], bool] = lambda *_: True
+    is_slow: Callable[[AppState, Request], bool] = lambda *_: True
     """Returns whether a request needs the lane. The handler of any other request runs on the event loop."""
     key: Callable[[Request], Hashable] = default_key
     """Requests that wait in the lane share one response if their keys are equal."""

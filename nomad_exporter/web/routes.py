@@ -9,6 +9,7 @@ from functools import partial
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.http_server.http import Request, Response
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.health import bridge, probe, quorum
 from nomad_exporter.web.health_jobs import jobs
 from nomad_exporter.web.health_problems import problems
@@ -18,7 +19,6 @@ from nomad_exporter.web.route import Route
 from nomad_exporter.web.scrape import scrape, scrape_key
 from nomad_exporter.web.sd import service_discovery
 from nomad_exporter.web.selection import has_several_agents, is_about_several_agents
-from nomad_exporter.web.site import Site
 
 # The names of the lanes (see ``Route.lane``).
 # With separate lanes, a page for people delays neither a scrape nor a verdict about many agents.
@@ -143,13 +143,13 @@ _UNLINKED = (
 )
 
 
-def _page(linked: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
+def _page(linked: Sequence[Route], app_state: AppState, request: Request, now: Instant) -> Response:
     # Most exporters are only scraped and probed, so the code of the status page waits for its first visitor.
     from nomad_exporter.web.status.lists import job_list, machine_list, search
     from nomad_exporter.web.status.page import status
 
     handlers = {"/": status, "/jobs": job_list, "/machines": machine_list, "/search": search}
-    return handlers[request.path](linked, site, request, now)
+    return handlers[request.path](linked, app_state, request, now)
 
 
 def build_routes(metrics_path: str = _METRICS.path) -> tuple[Route, ...]:

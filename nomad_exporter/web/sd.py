@@ -19,22 +19,22 @@ from nomad_exporter.discovery.targets import select_scraped, target_address, tar
 from nomad_exporter.http_server.http import JSON, HTTPError, Request, Response
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.selection import enum_parameter, require_clusters
-from nomad_exporter.web.site import Site
 
 
-def service_discovery(site: Site, request: Request, _: Instant) -> Response:
+def service_discovery(app_state: AppState, request: Request, _: Instant) -> Response:
     """Return a target for each agent of the regions with telemetry. ``?cluster`` and ``?role`` select agents.
 
     Raises HTTPError with 503 while the agents are not known, or if the list is empty for lack of knowledge.
     """
     clusters = request.query_params.get("cluster", ())
     roles = enum_parameter(Role, "role", request.query_params)
-    require_clusters(site, clusters)
-    discoveries = site.discoveries_of(clusters)
-    _require_complete(site, discoveries, roles)
+    require_clusters(app_state, clusters)
+    discoveries = app_state.discoveries_of(clusters)
+    _require_complete(app_state, discoveries, roles)
 
-    snapshots = [entry.snapshot for entry in site.store.entries()]
+    snapshots = [entry.snapshot for entry in app_state.store.entries()]
     monitored = [snapshot for snapshot in snapshots if not clusters or snapshot.agent.cluster in clusters]
     agents = select_scraped(monitored)
     groups = []
@@ -46,7 +46,7 @@ def service_discovery(site: Site, request: Request, _: Instant) -> Response:
         lines = ",\n".join(json.dumps(group) for group in groups)
         return Response(200, f"[\n{lines}\n]\n".encode(), JSON)
 
-    doubts = [*_doubts_about_agents(agents, roles, site.store.shared_names)]
+    doubts = [*_doubts_about_agents(agents, roles, app_state.store.shared_names)]
     if not monitored:
         doubts.append("no agent is monitored")
     for discovery in discoveries:
@@ -65,7 +65,7 @@ def _selects_clients_of(discovery: Discovery, roles: Collection[Role]) -> bool:
     return _is_selected(Role.CLIENT, roles) and not discovery.seeds[0].servers_only
 
 
-def _require_complete(site: Site, discoveries: Sequence[Discovery], roles: Collection[Role]) -> None:
+def _require_complete(app_state: AppState, discoveries: Sequence[Discovery], roles: Collection[Role]) -> None:
     """Raise HTTPError with 503 if the list may lack all agents of a region, or all clients of a region."""
     gap = find_gap(Question.READY, discoveries)
     if gap:
@@ -74,8 +74,8 @@ def _require_complete(site: Site, discoveries: Sequence[Discovery], roles: Colle
         may_lack_clients = any(region.may_lack_clients for region in discovery.regions.values())
         if may_lack_clients and _selects_clients_of(discovery, roles):
             raise HTTPError(503, f"no client of {discovery.cluster} is known, and there is no leader")
-    if site.store.pending:
-        raise HTTPError(503, f"agents not polled yet: {site.store.pending}")
+    if app_state.store.pending:
+        raise HTTPError(503, f"agents not polled yet: {app_state.store.pending}")
 
 
 def _doubts_about_agents(agents: Sequence[Snapshot], roles: Collection[Role], shared: Collection[str]) -> Iterator[str]:

@@ -85,7 +85,7 @@ def respond(exporter: Exporter, clock: Clock, target: str, **headers: str) -> Re
     """Return the exporter's response to a GET request for a path and a query, at the present time of ``clock``."""
     request = get(target, **headers)
     try:
-        response = _HANDLERS[request.path](exporter.site, request, clock())
+        response = _HANDLERS[request.path](exporter.app_state, request, clock())
     except HTTPError as error:
         return error.to_response()
     assert isinstance(response, Response)

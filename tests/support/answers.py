@@ -1,4 +1,4 @@
-"""Small builders for tests of polling: an agent and its answers, a fake clock and a fake wire."""
+"""Small builders for tests of polling: an agent and its answers, a fake clock and a fake transport."""
 
 from __future__ import annotations
 
@@ -49,8 +49,8 @@ class FakeClock:
         self.at = Instant(self.at.wall + seconds, self.at.monotonic)
 
 
-class FakeWire:
-    """A wire with a fixed reply for each path, each of which takes ``takes`` seconds.
+class FakeTransport:
+    """A transport with a fixed reply for each path, each of which takes ``takes`` seconds.
 
     ``requests`` lists the paths and timeouts of all requests so far.
     """

@@ -11,14 +11,14 @@ from types import SimpleNamespace
 from nomad_exporter.agents.metrics.render import render_agent
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.store import Store
-from nomad_exporter.app.node_subject import node_subject
+from nomad_exporter.app.nodes import wire_nodes
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import with_seeds
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import Address, Agent, RegionKey, Secret
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -31,7 +31,7 @@ from nomad_sim.api.acl import Acl
 from nomad_sim.api.routes import NomadApi
 from tests.support.clusters import calm_cluster, client_setups, pass_time, with_fewer_messages
 from tests.support.model_poller import ModelTransport
-from tests.support.pages import get, handle, poll_wanted, site_of
+from tests.support.pages import app_state_of, get, handle, poll_wanted
 from tests.support.regions import CONFIG, read_regions, region_reader
 
 INTERVAL = 30.0
@@ -58,12 +58,12 @@ class Watcher:
         self.tokens = defaultdict(set)
         self.discovery = self.shown = with_seeds(None, seeds or (seed(),))
         self.store, self.tamper = Store(listed, render_agent), lambda path, reply: reply
-        self.reader = region_reader(self.store, lambda agent: self.wire(agent), self.now)
+        self.reader = region_reader(self.store, lambda agent: self.transport(agent), self.now)
 
     def now(self):
         return Instant(self.cluster.world.now, self.cluster.world.now)
 
-    def wire(self, agent):
+    def transport(self, agent):
         file = agent.credentials.token_file
         token = Secret(file.read_text()) if file else agent.credentials.token
 
@@ -91,7 +91,7 @@ class Watcher:
         """Run one round of discovery, and monitor the agents that it finds."""
         polled = [entry.snapshot for entry in self.store.entries()]
         context = RoundContext(
-            connect=lambda agent: nullcontext(self.wire(agent)),
+            connect=lambda agent: nullcontext(self.transport(agent)),
             clock=self.now,
             timeout=4.0,
             deadline=self.now() + INTERVAL,
@@ -104,7 +104,7 @@ class Watcher:
         self.shown = without_duplicates(self.discovery, self.listed, polled)
         self.store.replace(whole_fleet(self.listed, [self.shown]))
         self.reader.regions.keep(self.store.regions())
-        self.reader.regions.configure([node_subject(CONFIG, [self.shown])])
+        self.reader.regions.configure([wire_nodes(CONFIG, [self.shown])])
 
     def reload(self, *seeds):
         """Replace the seeds; return this watcher."""
@@ -114,7 +114,7 @@ class Watcher:
     def poller(self):
         return Poller(
             store=self.store,
-            find_wire=self.wire,
+            find_transport=self.transport,
             tokens=Tokens(self.now),
             clock=self.now,
             seconds=4.0,
@@ -143,13 +143,13 @@ class Watcher:
         return " ".join(self.agents)
 
     @property
-    def site(self):
-        return replace(site_of(self.store, regions=self.reader.regions), discoveries=[self.shown])
+    def app_state(self):
+        return replace(app_state_of(self.store, regions=self.reader.regions), discoveries=[self.shown])
 
     def get(self, target, **headers):
-        return handle(self.site, get(target, **headers), self.now())
+        return handle(self.app_state, get(target, **headers), self.now())
 
     def faults(self):
         """Return the list of problems, without the notices."""
-        problems = [each for each in find_problems(whole_situation(self.site, self.now())) if not each.is_implied]
+        problems = [each for each in find_problems(whole_situation(self.app_state, self.now())) if not each.is_implied]
         return [problem for problem in problems if problem.state is not ProblemState.NOTICE]

@@ -83,9 +83,9 @@ def response_outcome(response: bytes) -> FailureReason | None:
 
     with (
         scripted(respond) as address,
-        contextlib.closing(Transport(Agent("odd", address), fresh_credentials(), Network())) as wire,
+        contextlib.closing(Transport(Agent("odd", address), fresh_credentials(), Network())) as transport,
     ):
-        outcome = wire.get(SELF.path, PATIENCE, MIB)
+        outcome = transport.get(SELF.path, PATIENCE, MIB)
     if isinstance(outcome, Failure):
         assert outcome.reason not in (FailureReason.INTERNAL, FailureReason.TIMEOUT), outcome
         return outcome.reason

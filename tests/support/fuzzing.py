@@ -19,7 +19,7 @@ from nomad_exporter.agents.metrics.render import Rendered, render_agent
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.nodes.read.source import FIRST_PAGE
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
@@ -27,9 +27,9 @@ from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.regions.store import RegionStore
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.self_metrics import SelfMetrics
-from nomad_exporter.web.site import Site
-from tests.support.answers import AGENT, FakeWire, self_body
+from tests.support.answers import AGENT, FakeTransport, self_body
 from tests.support.pages import ADDRESS, AT, MAX_AGE, TIMEOUT, first_look, get, handle, page_of, poll_wanted
 from tests.support.recordings import read_nodes, situations
 from tests.support.regions import read_regions, region_reader
@@ -245,10 +245,10 @@ def outcome(source: Source[Any], reply: Reply) -> FailureReason | None:
     entries = store.entries()
     _check_page(lambda form: page_of((*_other_entries(), *entries), AT, MAX_AGE, form))
     thresholds = Thresholds(health_interval=TIMEOUT, max_age=MAX_AGE)
-    site = Site(store, thresholds, regions=regions, self_metrics=_SELF_METRICS, record_of=first_look)
-    assert handle(site, get("/"), AT).status_code == 200
-    assert handle(site, get("/health"), AT).status_code in (200, 500, 503)
-    _check_unique(_parse(parse_text, handle(site, get("/metrics"), AT).body))
+    app_state = AppState(store, thresholds, regions=regions, self_metrics=_SELF_METRICS, record_of=first_look)
+    assert handle(app_state, get("/"), AT).status_code == 200
+    assert handle(app_state, get("/health"), AT).status_code in (200, 500, 503)
+    _check_unique(_parse(parse_text, handle(app_state, get("/metrics"), AT).body))
     state = entries[0].snapshot[source]
     assert state.failure or state.answer, "the source was not polled"
     return state.failure.reason if state.failure else None
@@ -256,10 +256,10 @@ def outcome(source: Source[Any], reply: Reply) -> FailureReason | None:
 
 def _poll(agent: Agent, replies: Mapping[str, Reply]) -> tuple[Store[Rendered], RegionStore[Any]]:
     store = Store((agent,), render_agent)
-    find_wire = {agent: FakeWire(defaultdict(lambda: Reply(404, b""), replies))}.get
+    find_transport = {agent: FakeTransport(defaultdict(lambda: Reply(404, b""), replies))}.get
     poller = Poller(
         store=store,
-        find_wire=find_wire,
+        find_transport=find_transport,
         tokens=Tokens(lambda: AT),
         clock=lambda: AT,
         seconds=TIMEOUT,
@@ -267,7 +267,7 @@ def _poll(agent: Agent, replies: Mapping[str, Reply]) -> tuple[Store[Rendered], 
         on_report=lambda *_: None,
     )
     poll_wanted(poller, agent)
-    reader = region_reader(store, find_wire, lambda: AT)
+    reader = region_reader(store, find_transport, lambda: AT)
     read_regions(reader)
     return store, reader.regions
 

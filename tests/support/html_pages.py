@@ -5,15 +5,15 @@ from __future__ import annotations
 import re
 from html import unescape
 
-from nomad_exporter.web.site import Site
+from nomad_exporter.web.app_state import AppState
 from tests.support.pages import NOW, get, handle
 
 BROWSER = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"
 
 
-def html_of(site: Site, target: str = "/", status: int = 200) -> str:
+def html_of(app_state: AppState, target: str = "/", status: int = 200) -> str:
     """Return the HTML of a page, which must have this status."""
-    response = handle(site, get(target, accept=BROWSER), NOW)
+    response = handle(app_state, get(target, accept=BROWSER), NOW)
     assert response.status_code == status, response.body
     return response.body.decode()
 

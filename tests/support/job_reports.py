@@ -25,8 +25,8 @@ from nomad_exporter.jobs.read.model import (
     Runs,
 )
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.self_metrics import SelfMetrics
-from nomad_exporter.web.site import Site
 from tests.support.job_facts import loop
 from tests.support.pages import NOW, first_look, fleet, get, handle
 
@@ -79,20 +79,20 @@ MIXED_REGIONS = (region_of(PAYMENTS, _LOOPING, deployed("frontend", DeploymentSt
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _SiteWithJobs(Site):
+class _AppStateWithJobs(AppState):
     given: Sequence[RegionJobs]
 
     def jobs(self, now: Instant) -> list[RegionJobs]:
         return list(self.given)
 
 
-def site_with_jobs(regions: Sequence[RegionJobs], **changed: Any) -> Site:
-    """Return a site that knows exactly these regions."""
-    return _SiteWithJobs(
+def app_state_with_jobs(regions: Sequence[RegionJobs], **changed: Any) -> AppState:
+    """Return an app state that knows exactly these regions."""
+    return _AppStateWithJobs(
         fleet("s1"), Thresholds(), self_metrics=SelfMetrics(), record_of=first_look, given=regions, **changed
     )
 
 
 def ask_jobs(regions: Sequence[RegionJobs], query: str = "", **changed: Any) -> Response:
     """Return the response of ``/health/jobs``."""
-    return handle(site_with_jobs(regions, **changed), get(f"/health/jobs?{query}"), NOW)
+    return handle(app_state_with_jobs(regions, **changed), get(f"/health/jobs?{query}"), NOW)

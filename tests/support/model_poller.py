@@ -67,7 +67,7 @@ class ModelPoller:
         transports = {each: ModelTransport(api, each.name) for each in self._agents}
         self._poller = Poller(
             store=self._store,
-            find_wire=transports.get,
+            find_transport=transports.get,
             tokens=Tokens(self.now),
             clock=self.now,
             seconds=TIMEOUT,

@@ -1,4 +1,4 @@
-"""Made-up lists of nodes, and a site that has read one."""
+"""Made-up lists of nodes, and an app state that has read one."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from nomad_exporter.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNo
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Driver, Node
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
-from nomad_exporter.web.site import Site
-from tests.support.pages import NOW, recorded, site_of, store_of
+from nomad_exporter.web.app_state import AppState
+from tests.support.pages import NOW, app_state_of, recorded, store_of
 from tests.support.regions import ANY_SERVER
 
 REGION = RegionKey("default", "global")
@@ -41,8 +41,10 @@ def judged(
     return judge_nodes(Nodes(nodes), after, NOW.wall - ago, ephemeral)
 
 
-def site_with_nodes(*nodes: Node) -> Site:
-    """Return the site of a cluster with one server that works, and that has just listed these nodes."""
-    site = site_of(store_of(*(recorded(source, "2.0.5/single/bacon-mac") for source in (HEALTH, SELF, MEMBERS))))
-    site.regions.record(REGION, Reading(NODES, Nodes(nodes), NOW, 0.0), ANY_SERVER)
-    return site
+def app_state_with_nodes(*nodes: Node) -> AppState:
+    """Return the app state of a cluster with one server that works, and that has just listed these nodes."""
+    app_state = app_state_of(
+        store_of(*(recorded(source, "2.0.5/single/bacon-mac") for source in (HEALTH, SELF, MEMBERS)))
+    )
+    app_state.regions.record(REGION, Reading(NODES, Nodes(nodes), NOW, 0.0), ANY_SERVER)
+    return app_state

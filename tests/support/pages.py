@@ -26,13 +26,13 @@ from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.record.record import Record, first_record, next_step
 from nomad_exporter.problems.recorder import RecordWithAlerts
-from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.situation import Situation as WholeSituation
 from nomad_exporter.problems.situation.situation import whole_situation
+from nomad_exporter.problems.situation.stores import Stores
 from nomad_exporter.regions.store import RegionStore
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.responder import responder
 from nomad_exporter.web.self_metrics import SelfMetrics
-from nomad_exporter.web.site import Site
 from tests.support.answers import agent
 from tests.support.recordings import Situation, situation
 from tests.support.regions import region_store
@@ -42,9 +42,9 @@ NOW = Instant(wall=1_795_500_000.0, monotonic=5_000.0)
 """The instant at which every reading of these helpers begins and ends."""
 
 
-def handle(site: Site, request: Request, now: Instant) -> Response:
+def handle(app_state: AppState, request: Request, now: Instant) -> Response:
     """Return the response to ``request``."""
-    return asyncio.run(ask(responder(lambda: site, lambda: now), request))
+    return asyncio.run(ask(responder(lambda: app_state, lambda: now), request))
 
 
 async def ask(respond: Respond, request: Request) -> Response:
@@ -65,15 +65,17 @@ def fleet(*names: str) -> Store[Rendered]:
     return Store(map(agent, names), render_agent)
 
 
-def site_of(
+def app_state_of(
     store: Store[Rendered], thresholds: Thresholds | None = None, regions: RegionStore[Any] | None = None
-) -> Site:
-    """Return a site of ``store``, by default with the default thresholds and without anything known about regions."""
+) -> AppState:
+    """Return an app state of ``store``, by default with the default thresholds and with nothing known about regions."""
     regions = regions or region_store()
-    return Site(store, thresholds or Thresholds(), self_metrics=SelfMetrics(), regions=regions, record_of=first_look)
+    return AppState(
+        store, thresholds or Thresholds(), self_metrics=SelfMetrics(), regions=regions, record_of=first_look
+    )
 
 
-def first_look(known: Knowledge, now: Instant) -> RecordWithAlerts:
+def first_look(known: Stores, now: Instant) -> RecordWithAlerts:
     """Return the record after a first step that has taken place just now. It has no alerts."""
     return RecordWithAlerts(record_of(whole_situation(known, now)))
 
@@ -85,7 +87,7 @@ def record_of(situation: WholeSituation) -> Record:
 
 def recorded(source: Source[Any], name: str, seconds: float = 4.0) -> Reading[Any]:
     """Return the reading of ``source`` in the recorded situation ``name``, with a timeout in seconds."""
-    return poll(source, RecordedWire(situation(name)), lambda: NOW, seconds)
+    return poll(source, ReplayingTransport(situation(name)), lambda: NOW, seconds)
 
 
 def health(answer: Health) -> Reading[Any]:
@@ -134,7 +136,7 @@ NO_CREDENTIALS = Credentials()
 ADDRESS = Address("http", "127.0.0.1", 4646)
 
 
-class RecordedWire:
+class ReplayingTransport:
     """A transport that returns recorded responses, and a timeout for those that took too long."""
 
     certificates = Certificates()
@@ -161,12 +163,12 @@ def replay(agents: Mapping[str, Situation], credentials: Credentials = NO_CREDEN
     """
     fleet = [Agent(name, ADDRESS, credentials) for name in agents]
     store = Store(fleet, render_agent)
-    wires = {each: RecordedWire(agents[each.name]) for each in fleet}
+    transports = {each: ReplayingTransport(agents[each.name]) for each in fleet}
     for each in fleet:
         has_autopilot = AUTOPILOT.path in agents[each.name].answers
         poller = Poller(
             store=store,
-            find_wire=wires.get,
+            find_transport=transports.get,
             tokens=Tokens(lambda: AT),
             clock=lambda: AT,
             seconds=TIMEOUT,

@@ -15,8 +15,8 @@ from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Group, 
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.output.reports.remedy import Remedy
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.self_metrics import SelfMetrics
-from nomad_exporter.web.site import Site
 from tests.support.pages import NOW, first_look, recorded, store_of
 
 REGION = RegionKey("default", "global")
@@ -81,8 +81,8 @@ def gap(reason: GapReason, region: RegionKey = REGION) -> RegionJobs:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class SiteWithJobs(Site):
-    """A site whose jobs are given, and not read."""
+class AppStateWithJobs(AppState):
+    """An app state whose jobs are given, and not read."""
 
     given: Sequence[RegionJobs]
 
@@ -90,7 +90,9 @@ class SiteWithJobs(Site):
         return list(self.given)
 
 
-def site_with(*regions: RegionJobs, **fields: Any) -> Site:
-    """Return a site with one ready client, and with the jobs of these regions."""
+def app_state_with(*regions: RegionJobs, **fields: Any) -> AppState:
+    """Return an app state with one ready client, and with the jobs of these regions."""
     store = store_of(*(recorded(source, "2.0.5/healthy/c1-client") for source in (HEALTH, SELF)))
-    return SiteWithJobs(store, Thresholds(), self_metrics=SelfMetrics(), record_of=first_look, given=regions, **fields)
+    return AppStateWithJobs(
+        store, Thresholds(), self_metrics=SelfMetrics(), record_of=first_look, given=regions, **fields
+    )

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from nomad_exporter.app.job_subjects import job_subjects
-from nomad_exporter.app.node_subject import node_subject
+from nomad_exporter.app.jobs import wire_jobs
+from nomad_exporter.app.nodes import wire_nodes
 from nomad_exporter.config.model import build_config
 from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.regions.lists import AskedServer
 from nomad_exporter.regions.metrics import render_listing
 from nomad_exporter.regions.reader import RegionReader
 from nomad_exporter.regions.store import RegionStore
-from nomad_exporter.regions.subject import AskedServer
 from tests.support.settings import settings
 
 CONFIG = build_config(settings(), ())
@@ -20,20 +20,20 @@ ANY_SERVER = AskedServer(("default", "s1"), "id-s1", frozenset({"id-s1"}))
 
 
 def region_store(*, has_jobs=False, **changed):
-    """Return an empty store with the exporter's subjects, whose ``changed`` fields differ from the defaults."""
+    """Return an empty store with the exporter's region lists, whose ``changed`` fields differ from the defaults."""
     store = RegionStore(render_listing)
-    subjects = [node_subject(CONFIG), *(job_subjects(CONFIG) if has_jobs else ())]
-    store.configure(replace(subject, **changed) for subject in subjects)
+    region_lists = [wire_nodes(CONFIG), *(wire_jobs(CONFIG) if has_jobs else ())]
+    store.configure(replace(region_list, **changed) for region_list in region_lists)
     return store
 
 
-def region_reader(agents, find_wire, clock, **changed):
+def region_reader(agents, find_transport, clock, **changed):
     """Return a reader into a new store of regions."""
     regions = region_store(**changed)
     return RegionReader(
         agents=agents,
         regions=regions,
-        find_wire=find_wire,
+        find_transport=find_transport,
         tokens=Tokens(clock),
         clock=clock,
         on_changes=lambda *_: None,
@@ -41,6 +41,6 @@ def region_reader(agents, find_wire, clock, **changed):
 
 
 def read_regions(reader):
-    """Read each subject of each region once, if the region has a server to ask. Return the outcomes."""
+    """Read each region list of each region once, if the region has a server to ask. Return the outcomes."""
     polls = [poll for region in sorted(reader.agents.regions()) for poll in reader.scheduled_polls(region)]
     return [poll.action(0.0) for poll in polls if poll.is_wanted()]

@@ -69,7 +69,7 @@ class SimulatedExporter:
 
     def get(self, target: str) -> Response:
         """Return the response to a GET request for a path and a query. No time passes."""
-        return handle(self._exporter.site, get(target), self.loop.clock())
+        return handle(self._exporter.app_state, get(target), self.loop.clock())
 
     def request_times(self, name: str, path: str) -> list[float]:
         """Return when an agent was asked for a path, in seconds since the start."""

@@ -35,7 +35,7 @@ NOT_HTTP = Failure(FailureReason.PROTOCOL, "response is not valid HTTP")
 
 def fresh_credentials() -> SharedCredentials:
     """Return credentials whose files are read for every request, however busy the machine is."""
-    return SharedCredentials(token_seconds=0, tls_seconds=0, patience=PATIENCE)
+    return SharedCredentials(token_seconds=0, tls_seconds=0, max_wait=PATIENCE)
 
 
 def unusable(file: Path, problem: str) -> Failure:
@@ -60,8 +60,8 @@ def send_request(
     body_limit: int = MIB,
 ) -> Reply | Failure:
     """Send one request and return its outcome."""
-    with transport(address, credentials, tls) as wire:
-        return wire.get(path, seconds, body_limit)
+    with transport(address, credentials, tls) as sender:
+        return sender.get(path, seconds, body_limit)
 
 
 def https(address: Address) -> Address:

@@ -1,4 +1,4 @@
-"""A watch whose knowledge and time the test sets."""
+"""A watch whose stores and time the test sets."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ class Watched:
         self.jobs: list[RegionJobs] = []
         self.now = AT
         self.log = EventLog(lambda: self.now)
-        self.watch = Watch(self.log, self._knowledge, lambda: self.now, request_tick)
+        self.watch = Watch(self.log, self._stores, lambda: self.now, request_tick)
 
     def end_bursts(self) -> None:
         """Make the tick that the watch requests at the end of a burst."""
         self.now += BURST_SECONDS
         self.watch.tick()
 
-    def _knowledge(self) -> Any:
+    def _stores(self) -> Any:
         entries = [SimpleNamespace(snapshot=snapshot) for snapshot in self.snapshots]
         store = SimpleNamespace(entries=lambda: entries, polled_clusters={"default"}, regions=frozenset)
         return SimpleNamespace(

@@ -7,7 +7,7 @@ from playwright.sync_api import expect
 
 from tests.support.browser import NARROW, browser
 from tests.support.html_pages import html_of
-from tests.support.region_jobs import given_up, read, service, site_with
+from tests.support.region_jobs import app_state_with, given_up, read, service
 
 pytestmark = pytest.mark.slow
 
@@ -16,9 +16,9 @@ INTERVAL = 15_000
 LONGEST_WAIT = 15_000
 
 RUNNING = [service(f"shop/job-{number:02}") for number in range(12)]
-BROKEN = html_of(site_with(read(given_up("shop/a"), given_up("shop/b"), *RUNNING)))
-HALF_REPAIRED = html_of(site_with(read(service("shop/a"), given_up("shop/b"), *RUNNING)))
-REPAIRED = html_of(site_with(read(service("shop/a"), service("shop/b"), *RUNNING)))
+BROKEN = html_of(app_state_with(read(given_up("shop/a"), given_up("shop/b"), *RUNNING)))
+HALF_REPAIRED = html_of(app_state_with(read(service("shop/a"), given_up("shop/b"), *RUNNING)))
+REPAIRED = html_of(app_state_with(read(service("shop/a"), service("shop/b"), *RUNNING)))
 
 
 @pytest.fixture(scope="module")

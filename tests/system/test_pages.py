@@ -19,9 +19,9 @@ from nomad_sim.page import TABS
 from tests.support.browser import NARROW, TABLET, WIDE, ColorScheme, browser, opened
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import running
-from tests.support.node_lists import down, node, site_with_nodes, with_docker_down
+from tests.support.node_lists import app_state_with_nodes, down, node, with_docker_down
 from tests.support.pages import NOW, get
-from tests.support.region_jobs import deploying, gap, given_up, read, service, site_with, unread
+from tests.support.region_jobs import app_state_with, deploying, gap, given_up, read, service, unread
 from tests.support.waiting import PATIENCE, eventually
 
 pytestmark = pytest.mark.slow
@@ -296,9 +296,9 @@ def test_broken_jobs_with_odd_ids_are_accessible_and_fit(
 ) -> None:
     jobs = [given_up(f"shop/{MARKUP}"), service("shop/" + "x" * 300, running=1), deploying(), unread("shop/שלום")]
     east = read(*jobs, namespaces={"shop": frozenset(Capability)})
-    site = site_with(east, gap(GapReason.OUTDATED, RegionKey("default", "west")))
+    app_state = app_state_with(east, gap(GapReason.OUTDATED, RegionKey("default", "west")))
     file = tmp_path / "status.html"
-    file.write_bytes(status((), site, get(target, accept="text/html"), NOW).body)
+    file.write_bytes(status((), app_state, get(target, accept="text/html"), NOW).body)
 
     with opened(chromium, file.as_uri(), width, scheme) as page:
         assert MARKUP in page.page.get_by_role("heading", level=1).inner_text()
@@ -312,9 +312,11 @@ def test_broken_jobs_with_odd_ids_are_accessible_and_fit(
 def test_nodes_with_odd_names_are_accessible_and_fit(
     chromium: Browser, tmp_path: Path, width: int, scheme: ColorScheme
 ) -> None:
-    site = site_with_nodes(down(MARKUP), with_docker_down("x" * 200), node("שלום", eligible=False, pool="p" * 120))
+    app_state = app_state_with_nodes(
+        down(MARKUP), with_docker_down("x" * 200), node("שלום", eligible=False, pool="p" * 120)
+    )
     file = tmp_path / "status.html"
-    file.write_bytes(status((), site, get("/?refresh=off", accept="text/html"), NOW).body)
+    file.write_bytes(status((), app_state, get("/?refresh=off", accept="text/html"), NOW).body)
 
     with opened(chromium, file.as_uri(), width, scheme) as page:
         assert MARKUP in page.page.get_by_role("region", name="Problems").inner_text()

@@ -97,13 +97,13 @@ class _Setup:
         ages = []
         for _ in range(round(seconds)):
             self.loop.run_until(self.loop.now + 1)
-            ages.append(checks_age(_REGION, self.exporter.site.regions, self.loop.clock()))
+            ages.append(checks_age(_REGION, self.exporter.app_state.regions, self.loop.clock()))
         return [age for age in ages if age is not None]
 
     def scrape(self) -> bytes:
         """Scrape as Prometheus does, and return the compressed body."""
         headers = {name.lower(): value for name, value in SCRAPE_HEADERS.items()}
-        response = _SERVE_METRICS(self.exporter.site, get("/metrics", **headers), self.loop.clock())
+        response = _SERVE_METRICS(self.exporter.app_state, get("/metrics", **headers), self.loop.clock())
         assert isinstance(response, Response)
         return response.body
 

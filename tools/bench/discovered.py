@@ -39,7 +39,7 @@ from typing import NamedTuple
 
 import requests
 
-from nomad_exporter.drain.room.subject import MAX_CLIENTS
+from nomad_exporter.drain.room.model import MAX_CLIENTS
 from nomad_exporter.nomad.sizes import MIB
 from tests.support.exporter import Exporter, running
 from tools.bench import fleet

@@ -24,12 +24,12 @@ from pathlib import Path
 from statistics import mean
 from typing import Any, NamedTuple
 
-from nomad_exporter.app.job_subjects import ROOM_READ_SECONDS
+from nomad_exporter.app.jobs import ROOM_READ_SECONDS
 from nomad_exporter.app.process import GC_THRESHOLDS
 from nomad_exporter.base.clock import now
 from nomad_exporter.config.parsers import agent_url
+from nomad_exporter.drain.room.model import PAUSE_SECONDS, Room
 from nomad_exporter.drain.room.read import read_room
-from nomad_exporter.drain.room.subject import PAUSE_SECONDS, Room
 from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.jobs.read.source import read_jobs
 from nomad_exporter.nodes.judge.all_nodes import judge_nodes

@@ -14,7 +14,7 @@ from functools import cache
 from typing import Any, NamedTuple
 
 from nomad_exporter.agents.outdated import is_first_answer_of_follower
-from nomad_exporter.agents.poller import Wire
+from nomad_exporter.agents.poller import PollTransport
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.snapshot import Leadership, Snapshot
 from nomad_exporter.agents.store import Store
@@ -56,7 +56,7 @@ def poll_agents(
     network = Network()
 
     @cache
-    def connect(agent: Agent) -> Wire:
+    def connect(agent: Agent) -> PollTransport:
         return Transport(agent, credentials, network, can_keep=budget.can_keep_connections)
 
     collector = Collector(connect, now, budget)
@@ -79,7 +79,9 @@ class _Behind(NamedTuple):
 class Collector:
     """Polls agents in rounds, and records the readings in a store. ``connect`` returns an agent's transport."""
 
-    def __init__(self, connect: Callable[[Agent], Wire], clock: Clock, budget: CheckBudget = UNLIMITED) -> None:
+    def __init__(
+        self, connect: Callable[[Agent], PollTransport], clock: Clock, budget: CheckBudget = UNLIMITED
+    ) -> None:
         self._connect = connect
         self._clock = clock
         self._budget = budget
@@ -93,8 +95,8 @@ class Collector:
         """Poll the ``sources`` of the ``agents`` once within ``seconds``, and record the readings."""
         if not agents:
             return
-        wires = {agent: self._connect(agent) for agent in agents}
-        readings = poll_once(wires, sources, self._clock, seconds, self._budget)
+        transports = {agent: self._connect(agent) for agent in agents}
+        readings = poll_once(transports, sources, self._clock, seconds, self._budget)
         known = [snapshot.agent for snapshot in self.snapshots()]
         self._store.replace(dict.fromkeys([*known, *agents]))
         # Record by source, not by arrival: a failed poll of health counts only if no later source was answered.

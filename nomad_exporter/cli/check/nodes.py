@@ -56,8 +56,8 @@ def read_histories(discoveries: Iterable[Discovery], nodes: ListedNodes, context
             if not seeds or region not in nodes or not nodes[region].with_condition(*MISSING):
                 continue
             search = plan_search(nodes[region].listed)
-            with context.connect(seeds[0].seed.agent) as wire, suppress(DiscoveryError):
-                histories[region] = context.ask(wire, partial(continue_search, search))
+            with context.connect(seeds[0].seed.agent) as transport, suppress(DiscoveryError):
+                histories[region] = context.ask(transport, partial(continue_search, search))
     return histories
 
 

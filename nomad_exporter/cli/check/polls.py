@@ -15,7 +15,7 @@ from typing import Any
 
 from msgspec import structs
 
-from nomad_exporter.agents.poller import Wire, poll, sources_to_poll
+from nomad_exporter.agents.poller import PollTransport, poll, sources_to_poll
 from nomad_exporter.agents.rpc_probe import with_rpc_error
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
@@ -53,7 +53,7 @@ _log = logs.get_logger(__name__)
 
 
 def poll_once(
-    wires: Mapping[Agent, Wire],
+    transports: Mapping[Agent, PollTransport],
     sources: Collection[AgentSource[Any]],
     clock: Clock,
     seconds: float,
@@ -66,7 +66,7 @@ def poll_once(
     began = clock()
     deadline = began + seconds
     reuse_until = began + REUSE_SHARE * seconds
-    polls = {agent: _AgentPolls(agent, wire, sources, clock, budget) for agent, wire in wires.items()}
+    polls = {agent: _AgentPolls(agent, transport, sources, clock, budget) for agent, transport in transports.items()}
     # A worker is one call of ``_AgentPolls.work``. An agent gets one worker for each of its ``initial_sources``, so
     # that a slow response about health leaves the other sources their full time. The first worker of every agent is
     # queued before any second worker.
@@ -96,10 +96,15 @@ class _AgentPolls:
     """The polls of one agent in one round. Several threads share the object, and one of them claims each source."""
 
     def __init__(
-        self, agent: Agent, wire: Wire, sources: Collection[AgentSource[Any]], clock: Clock, budget: CheckBudget
+        self,
+        agent: Agent,
+        transport: PollTransport,
+        sources: Collection[AgentSource[Any]],
+        clock: Clock,
+        budget: CheckBudget,
     ) -> None:
         self._agent = agent
-        self._wire = wire
+        self._transport = transport
         self._sources = sources
         self._clock = clock
         self._budget = budget
@@ -128,7 +133,7 @@ class _AgentPolls:
             source = self._claim(timeout)
             if source is None:
                 return
-            reading = _poll_safely(source, self._wire, self._clock, timeout)
+            reading = _poll_safely(source, self._transport, self._clock, timeout)
             with self._lock:
                 self._readings[source] = self._excuse_unfair_timeout(reading)
             self._has_reading.set()
@@ -187,12 +192,12 @@ class _AgentPolls:
         return reading
 
 
-def _poll_safely(source: AgentSource[Any], wire: Wire, clock: Clock, timeout: float) -> Reading[Any]:
+def _poll_safely(source: AgentSource[Any], transport: PollTransport, clock: Clock, timeout: float) -> Reading[Any]:
     """Poll a source once. Return an internal error as a failed reading, too."""
     began = clock()
     try:
-        reading = _with_full_path(poll(source, wire, clock, timeout))
-        return with_rpc_error(reading, None, wire.get, clock, timeout)
+        reading = _with_full_path(poll(source, transport, clock, timeout))
+        return with_rpc_error(reading, None, transport.get, clock, timeout)
     except Exception as error:  # noqa: BLE001  # A bug in one poll must not end the other polls of the thread.
         _log.internal_error(error, during="poll", source=source.name)
         failure = Failure(FailureReason.INTERNAL, f"internal error: {type(error).__name__}")

@@ -14,7 +14,7 @@ from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.report import build_gap_report
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.nomad_names import find_by_nomad_name, nomad_name, with_node_name
-from nomad_exporter.agents.poller import Wire, poll
+from nomad_exporter.agents.poller import PollTransport, poll
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.clock import Instant, now
@@ -275,8 +275,8 @@ def ask_for_names(agents: Sequence[Agent], deadline: Instant, warn: Warn) -> lis
     def ask(agent: Agent) -> None:
         if deadline.since(now()) <= 0:
             return
-        with closing(Transport(agent, credentials, network)) as wire:
-            snapshots[agent] = _poll_names(agent, wire, deadline)
+        with closing(Transport(agent, credentials, network)) as transport:
+            snapshots[agent] = _poll_names(agent, transport, deadline)
 
     # Discovery already knows the names of its clients.
     questions = [partial(ask, agent) for agent in agents if not agent.is_discovered_client]
@@ -284,11 +284,11 @@ def ask_for_names(agents: Sequence[Agent], deadline: Instant, warn: Warn) -> lis
     return list(snapshots.values())
 
 
-def _poll_names(agent: Agent, wire: Wire, deadline: Instant) -> Snapshot:
+def _poll_names(agent: Agent, transport: PollTransport, deadline: Instant) -> Snapshot:
     """Poll an agent for its own name, and a server also for the names of the other servers."""
     seconds = deadline.since(now())
-    reading = with_node_name(poll(SELF, wire, now, seconds), None, wire.get, now, seconds)
+    reading = with_node_name(poll(SELF, transport, now, seconds), None, transport.get, now, seconds)
     snapshot, _ = apply(Snapshot(agent), reading)
     if snapshot.server_answer:
-        snapshot, _ = apply(snapshot, poll(MEMBERS, wire, now, deadline.since(now())))
+        snapshot, _ = apply(snapshot, poll(MEMBERS, transport, now, deadline.since(now())))
     return snapshot

@@ -12,8 +12,8 @@ from dataclasses import replace
 from datetime import datetime
 
 from nomad_exporter.drain.read.layout import Layout, read_whole_layout
+from nomad_exporter.drain.room.model import MAX_CLIENTS, Exemption, Room
 from nomad_exporter.drain.room.shortages import find_loss_shortages
-from nomad_exporter.drain.room.subject import MAX_CLIENTS, Exemption, Room
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.endpoints.scheduler import MAY_SERVICES_PREEMPT
 from nomad_exporter.jobs.read.model import DeploymentStatus, JobKey, Jobs
@@ -44,10 +44,10 @@ _IN_MOTION = (*MISSING, NodeCondition.DRAINING, NodeCondition.INITIALIZING)
 
 def read_room(session: Session, options: JobOptions, jobs: Jobs, nodes: JudgedNodes, previous: Room) -> Room:
     """Judge a region whose newest ``jobs`` and ``nodes`` are calm. Send no request if the region is exempt."""
-    marks = find_marks(jobs, nodes)
+    fingerprint = find_fingerprint(jobs, nodes)
     exemption = find_exemption(nodes)
     if exemption:
-        return Room(exemption=exemption, marks=marks)
+        return Room(exemption=exemption, fingerprint=fingerprint)
 
     servers = JobSession(session, options)
     indexes = specification_indexes(jobs)
@@ -76,7 +76,7 @@ def read_room(session: Session, options: JobOptions, jobs: Jobs, nodes: JudgedNo
         shortages=shortages,
         names={each.node_id: names[each.node_id] for each in shortages},
         judged_at=session.began,
-        marks=marks,
+        fingerprint=fingerprint,
         versions=kept_versions,
     )
 
@@ -104,7 +104,7 @@ def _has_new_deployment(jobs: Jobs, layout: Layout) -> bool:
     )
 
 
-def find_marks(jobs: Jobs, nodes: JudgedNodes) -> object:
+def find_fingerprint(jobs: Jobs, nodes: JudgedNodes) -> object:
     """Return a value that changes whenever a job, an allocation or a node does."""
     return list_indexes(jobs), nodes.listed, nodes.ephemeral
 

@@ -18,7 +18,7 @@ from nomad_exporter.drain.judge.requirements import MAX_ALLOCATIONS, requirement
 from nomad_exporter.drain.judge.rooms import CPU, DISK, MEMORY, Resource, find_rooms
 from nomad_exporter.drain.read.allocations import BATCH_TYPES
 from nomad_exporter.drain.read.layout import Layout
-from nomad_exporter.drain.room.subject import LossShortage
+from nomad_exporter.drain.room.model import LossShortage
 from nomad_exporter.jobs.read.endpoints.node import Client
 from nomad_exporter.jobs.read.model import JobKey
 

@@ -1,4 +1,4 @@
-"""The subject *checks*: whether the services of running allocations answer, according to Nomad and to Consul.
+"""Service checks: whether the services of running allocations answer, according to Nomad and to Consul.
 
 ``source.py`` has the steps of one read. It lists the allocations that have checks (``allocations.py``), looks up
 what their jobs define (``details.py``), and asks the two providers (``nomad.py``, ``consul.py``). ``results.py``

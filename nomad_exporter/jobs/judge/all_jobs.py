@@ -13,8 +13,8 @@ from dataclasses import fields, replace
 from typing import NamedTuple
 
 from nomad_exporter.jobs.conditions import RUNS_NOWHERE, Condition
+from nomad_exporter.jobs.judge.confirmation import has_stayed_down
 from nomad_exporter.jobs.judge.one_job import in_doubt, judge_job
-from nomad_exporter.jobs.judge.patience import has_stayed_down
 from nomad_exporter.jobs.judge.patterns import is_selected, named_jobs
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs, severity_rank, tally_jobs, tally_namespaces
 from nomad_exporter.jobs.read.check_results import NO_CHECKS, GroupChecks, JobChecks, Provider

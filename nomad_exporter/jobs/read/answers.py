@@ -47,7 +47,7 @@ class Answers:
             or self.changed_nodes != old.changed_nodes
             or self.silent_jobs != old.silent_jobs
             or self.details.deployments is not old.details.deployments
-            or self.details.unstable.marks != old.details.unstable.marks
+            or self.details.unstable.fingerprints != old.details.unstable.fingerprints
             or self.details.unstable.is_current != old.details.unstable.is_current
             or self.details.placement_reasons != old.details.placement_reasons
             or self.details.access.keys() != old.details.access.keys()

@@ -63,7 +63,7 @@ def _any_change(job: ListedJob) -> Hashable:
 
 
 def _is_restarting(details: RegionDetails, job: ListedJob) -> bool:
-    return job.key in details.unstable.marks and any(summary.starting > 0 for summary in job.summaries.values())
+    return job.key in details.unstable.fingerprints and any(summary.starting > 0 for summary in job.summaries.values())
 
 
 def _scale_revision(details: RegionDetails, job: ListedJob) -> Hashable:
@@ -102,7 +102,7 @@ def _allocations_revision(
     # An update in place moves only the index of all allocations.
     index = details.unstable.index if job.key in updating else None
     # An old Nomad calls a job dead until it has planned a replacement, and only the status shows that it has.
-    return _any_change(job), job.status, details.unstable.marks.get(job.key), counts, index
+    return _any_change(job), job.status, details.unstable.fingerprints.get(job.key), counts, index
 
 
 def _updating_jobs(facts: JobFacts, details: RegionDetails, eligible: EligibleNodes | None) -> Iterator[JobKey]:
@@ -249,7 +249,7 @@ def _shows_trouble(job: ListedJob, details: RegionDetails) -> bool:
         # Nomad does not replace the allocation of a system job that somebody has stopped.
         if summary.complete > 0 and job.kind is JobKind.SYSTEM:
             return True
-    return job.key in details.unstable.marks
+    return job.key in details.unstable.fingerprints
 
 
 def _runs_to_examine(runs: Sequence[ListedJob], details: RegionDetails) -> Iterator[ListedJob]:

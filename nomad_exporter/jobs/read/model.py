@@ -335,7 +335,7 @@ class Jobs:
     by_node: Mapping[str, frozenset[JobKey]] = field(default_factory=dict)
     """The services and system jobs that run on each node, by its ID. A large region has only its silent nodes here."""
     checks: RegionChecks = field(default_factory=RegionChecks)
-    """The results of service checks. They are a subject of their own, and are added after the read of jobs."""
+    """The results of service checks. They are a region list of their own, and are added after the read of jobs."""
     resumed_at: float = 0.0
     """When the reads last resumed after a pause, such as an outage of the servers. 0 if they never paused."""
     obstacle: Obstacle | None = None

@@ -196,7 +196,7 @@ def _is_at_rest(run_lists: RunLists, details: RegionDetails, before: Answers) ->
         run_lists.job_list is before.job_list
         and not run_lists.has_changed
         and details.deployments is before.details.deployments
-        and details.unstable.marks == before.details.unstable.marks
+        and details.unstable.fingerprints == before.details.unstable.fingerprints
     )
 
 

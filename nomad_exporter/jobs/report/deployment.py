@@ -13,7 +13,7 @@ from typing import NamedTuple
 from nomad_exporter.base.text import format_count, format_list
 from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.conditions import Condition
-from nomad_exporter.jobs.judge.patience import is_confirmed
+from nomad_exporter.jobs.judge.confirmation import is_confirmed
 from nomad_exporter.jobs.judge.remedy import JobRemedy, advice_for
 from nomad_exporter.jobs.judge.shortage import wanted_groups
 from nomad_exporter.jobs.judge.texts import describe_queued, describe_trouble, format_time, join_fragments

@@ -31,7 +31,7 @@ TOKEN_SECONDS = 15.0
 RETRY_SECONDS = 1.0
 """The longest time after an error until the files are read again."""
 
-PATIENCE_SECONDS = 0.2
+MAX_WAIT_SECONDS = 0.2
 """How long a poll waits while files are read again. After that time, the poll uses the last good value."""
 
 MAX_READS = 256
@@ -66,14 +66,14 @@ class _FileCache(Generic[K, T]):
         load: Callable[[K, T | None], T],
         waiting: Waiting,
         check_seconds: float,
-        patience: float,
+        max_wait: float,
         *,
         can_keep_thread: bool,
     ) -> None:
         self._load = load
         self._waiting = waiting
         self._check_seconds = check_seconds
-        self._patience = patience
+        self._max_wait = max_wait
         self._lock = threading.Lock()
         self._entries: dict[K, _Entry[T]] = {}
         self._reads = BlockingCalls[None]("credentials", MAX_READS, can_keep_thread=can_keep_thread)
@@ -92,7 +92,7 @@ class _FileCache(Generic[K, T]):
                 entry.next_read_at = now + self._check_seconds
         if entry.value is not None:
             if is_due:
-                self._read(key, entry, min(deadline, now + self._patience))
+                self._read(key, entry, min(deadline, now + self._max_wait))
         elif is_due or entry.error is None:
             # With neither a value nor an error, another thread is still in the first read. Wait for that read.
             self._read(key, entry, deadline)
@@ -132,7 +132,7 @@ class SharedCredentials:
     """The tokens and TLS contexts of all agents, read from their files. Safe for threads.
 
     Token files in use are checked every ``token_seconds``, and TLS files every ``tls_seconds``. A poll that has a good
-    value waits at most ``patience`` seconds for such a check, inside the context that ``waiting`` returns.
+    value waits at most ``max_wait`` seconds for such a check, inside the context that ``waiting`` returns.
     ``warn`` is called once for each new content of a token file that does not look like a token.
 
     Files are read in other threads, because a dead mount blocks its reader. With ``can_keep_threads``, each kind of
@@ -144,19 +144,19 @@ class SharedCredentials:
         waiting: Waiting = nullcontext,
         token_seconds: float = TOKEN_SECONDS,
         tls_seconds: float = TLS_SECONDS,
-        patience: float = PATIENCE_SECONDS,
+        max_wait: float = MAX_WAIT_SECONDS,
         warn: Warn = _log.warning,
         *,
         can_keep_threads: bool = False,
     ) -> None:
         self._warn = warn
         self._can_keep_threads = can_keep_threads
-        self._tokens = self._token_cache("token_file", waiting, token_seconds, patience)
-        self._jobs_tokens = self._token_cache("jobs_token_file", waiting, token_seconds, patience)
-        self._consul_tokens = self._token_cache(token_form.CONSUL_SETTING, waiting, token_seconds, patience)
+        self._tokens = self._token_cache("token_file", waiting, token_seconds, max_wait)
+        self._jobs_tokens = self._token_cache("jobs_token_file", waiting, token_seconds, max_wait)
+        self._consul_tokens = self._token_cache(token_form.CONSUL_SETTING, waiting, token_seconds, max_wait)
         # Agents must share their TLS contexts: a context with the system's root certificates takes 900 kB.
         self._trusts = _FileCache[Tls, tls.Trust](
-            tls.load_trust, waiting, tls_seconds, patience, can_keep_thread=can_keep_threads
+            tls.load_trust, waiting, tls_seconds, max_wait, can_keep_thread=can_keep_threads
         )
 
     def token(self, file: Path, deadline: float, *, force: bool = False) -> str:
@@ -192,9 +192,9 @@ class SharedCredentials:
         self._consul_tokens.keep(token_files)
         self._trusts.keep({agent.tls for agent in agents})
 
-    def _token_cache(self, setting: str, waiting: Waiting, seconds: float, patience: float) -> _FileCache[Path, str]:
+    def _token_cache(self, setting: str, waiting: Waiting, seconds: float, max_wait: float) -> _FileCache[Path, str]:
         read = partial(self._read_token, setting)
-        return _FileCache(read, waiting, seconds, patience, can_keep_thread=self._can_keep_threads)
+        return _FileCache(read, waiting, seconds, max_wait, can_keep_thread=self._can_keep_threads)
 
     def _read_token(self, setting: str, file: Path, previous: str | None) -> str:
         token = token_form.read_token(file, setting)

@@ -13,7 +13,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.certificates import Certificate
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.judge.texts import format_time
-from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.jobs.sources import JOBS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.output.reports.remedy import Remedy

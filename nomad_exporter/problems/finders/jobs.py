@@ -14,7 +14,7 @@ from nomad_exporter.agents.judge.verdict import in_brackets
 from nomad_exporter.base.text import MAX_LISTED, format_list
 from nomad_exporter.jobs.conditions import Condition
 from nomad_exporter.jobs.judge.brief import remedy_with_stable_command, tell_briefly
-from nomad_exporter.jobs.judge.patience import is_confirmed
+from nomad_exporter.jobs.judge.confirmation import is_confirmed
 from nomad_exporter.jobs.judge.patterns import is_selected, named_jobs
 from nomad_exporter.jobs.judge.region import OMISSIONS, GapReason, JobsGap, RegionJobs, find_unknown_checks
 from nomad_exporter.jobs.judge.texts import name_namespaces

@@ -201,8 +201,8 @@ def _is_confirmed(judged: JudgedNode, nodes: JudgedNodes, read_at: float, *, is_
         return is_escalated and read_at - judged.since >= DRAIN_SECONDS
     if judged.condition not in MISSING:
         return None
-    patience = REPLACEMENT_SECONDS if judged.node.group in nodes.autoscaled_groups else REBOOT_SECONDS
-    return read_at - judged.since >= patience
+    wait = REPLACEMENT_SECONDS if judged.node.group in nodes.autoscaled_groups else REBOOT_SECONDS
+    return read_at - judged.since >= wait
 
 
 def _interest(judged: JudgedNode) -> float:

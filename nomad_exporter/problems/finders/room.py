@@ -9,7 +9,7 @@ from dataclasses import replace
 from nomad_exporter.base import durations
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_count, format_list, truncate
-from nomad_exporter.drain.room.subject import MAX_CLIENTS, Exemption, LossShortage, Room
+from nomad_exporter.drain.room.model import MAX_CLIENTS, Exemption, LossShortage, Room
 from nomad_exporter.jobs.judge.patterns import is_selected
 from nomad_exporter.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.jobs.read.model import JobKey

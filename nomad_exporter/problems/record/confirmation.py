@@ -73,7 +73,7 @@ def confirm(problems: Sequence[Problem], now: float, before: Container[ProblemKe
     muted job confirms no other problem. The problem of a job that was confirmed ``before`` stays confirmed, also if its
     cause has ended or the job has another state.
     """
-    confirmed = {problem.key for problem in problems if _has_outlasted_patience(problem, now)}
+    confirmed = {problem.key for problem in problems if _has_outlasted_wait(problem, now)}
     confirmed |= {problem.key for problem in problems if _is_broken_job(problem) and problem.key in before}
     unmuted = [problem for problem in problems if not problem.about.is_muted]
     effects = [problem for problem in unmuted if problem.key in confirmed and _confirms_its_cause(problem)]
@@ -99,7 +99,7 @@ def _is_among(confirmed: Container[ProblemKey], problem: Problem) -> bool:
 
 
 def _may_recover_elsewhere(problem: Problem) -> bool:
-    """Return whether Nomad may be moving a job off a failing client, so that the job gets its usual patience.
+    """Return whether Nomad may be moving a job off a failing client, so that the job gets its usual wait.
 
     Such a client attracts every placement. Each deployment would otherwise add an alert, and end it a minute later.
     """
@@ -122,7 +122,7 @@ def _decided(problem: Problem, *, is_confirmed: bool) -> Problem:
     return replace(problem, is_confirmed=is_confirmed)
 
 
-def _has_outlasted_patience(problem: Problem, now: float) -> bool:
+def _has_outlasted_wait(problem: Problem, now: float) -> bool:
     if problem.is_confirmed is not None:
         return problem.is_confirmed
     if problem.repeats_its_cause and problem.cause and problem.cause.last_seen is None:

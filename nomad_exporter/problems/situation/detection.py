@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from nomad_exporter.agents.failover import FAILOVER_SECONDS, Patience, Tenure, patience_of
+from nomad_exporter.agents.failover import FAILOVER_SECONDS, HeartbeatTimeouts, Tenure, heartbeat_timeouts_of
 from nomad_exporter.agents.judge.ready import HEARTBEAT_TTL
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
@@ -19,7 +19,7 @@ from nomad_exporter.nomad.sources import HEALTH, SELF
 class Detection(NamedTuple):
     """What the leaders of a region were able to notice."""
 
-    patience: Patience
+    timeouts: HeartbeatTimeouts
     """The longest settings in the last answers of the servers, including those that no longer answer."""
     tenures: Sequence[Tenure]
     """The complete tenures. An election does not undo what they prove."""
@@ -29,11 +29,11 @@ class Detection(NamedTuple):
     @property
     def is_slow(self) -> bool:
         """Whether the settings let a death stay unnoticed for longer than an election does by default."""
-        return self.patience.seconds_to_notice > FAILOVER_SECONDS
+        return self.timeouts.seconds_to_notice > FAILOVER_SECONDS
 
     def noticed_until(self, client_ttl: float = 0.0) -> Instant | None:
         """Return the instant before which every death has been noticed, if there is one."""
-        instants = [tenure.seen_at + -tenure.patience.after_death(client_ttl) for tenure in self.tenures]
+        instants = [tenure.seen_at + -tenure.timeouts.after_death(client_ttl) for tenure in self.tenures]
         return max(instants, key=lambda instant: instant.monotonic, default=None)
 
     def has_proven_heartbeats(self, client: Snapshot) -> bool:
@@ -47,24 +47,24 @@ class Detection(NamedTuple):
 def find_detection(servers: Iterable[Snapshot], restored_at: Instant | None) -> Detection:
     """Return the detection of a region's servers. ``restored_at`` is when they were seen to restore a snapshot."""
     servers = list(servers)
-    patience = patience_of(filter(None, (server.server_answer for server in servers)))
+    timeouts = heartbeat_timeouts_of(filter(None, (server.server_answer for server in servers)))
     tenures = []
     is_leader_old = False
     for server in servers:
-        tenure = _complete_tenure(server, patience, restored_at)
+        tenure = _complete_tenure(server, timeouts, restored_at)
         if tenure:
             tenures.append(tenure)
             is_leader_old |= tenure.seen_at == server[SELF].answered and _is_in_newest_term(server, servers)
-    return Detection(patience, tenures, is_prompt=is_leader_old and not patience.has_long_grace)
+    return Detection(timeouts, tenures, is_prompt=is_leader_old and not timeouts.has_long_grace)
 
 
-def _complete_tenure(server: Snapshot, patience: Patience, restored_at: Instant | None) -> Tenure | None:
+def _complete_tenure(server: Snapshot, timeouts: HeartbeatTimeouts, restored_at: Instant | None) -> Tenure | None:
     """Return the newest complete tenure that a server has seen, unless it is too short by what is known now."""
     tenure = server.failover.complete
     if tenure is None:
         return None
     # The server with the longest settings may have answered for the first time since.
-    tenure = tenure._replace(patience=tenure.patience.longest(patience))
+    tenure = tenure._replace(timeouts=tenure.timeouts.longest(timeouts))
     # A restore can bring back a node that the leader had found dead, and the leader waits for all heartbeats anew.
     if restored_at and restored_at.since(tenure.began) > 0:
         tenure = tenure._replace(began=restored_at)

@@ -24,7 +24,7 @@ from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.nomad.token_excess import Excess
 from nomad_exporter.problems.situation.expiry import Renewal, expiring_token, find_renewals, has_unseen_certificate
 from nomad_exporter.problems.situation.timeline import UNSEEN, Timeline
-from nomad_exporter.regions.subject import RegionSource
+from nomad_exporter.regions.lists import RegionSource
 
 LOGGED_QUESTIONS = (Question.LIVE, Question.READY)
 """The verdicts that are logged for each agent. ``quorum`` is left out, because it changes for all servers at once."""
@@ -163,7 +163,7 @@ class Timelines(NamedTuple):
 
 
 RegionTimelines = Mapping[tuple[RegionKey, RegionSource[Any, Any]], Timelines]
-"""The timelines of each subject of each region."""
+"""The timelines of each list of each region."""
 
 
 @dataclass(frozen=True, slots=True)

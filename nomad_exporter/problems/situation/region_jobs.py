@@ -11,7 +11,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap, waiting_gap
 from nomad_exporter.jobs.read.check_results import RegionChecks, as_outdated
-from nomad_exporter.jobs.subject import CHECKS, JOBS
+from nomad_exporter.jobs.sources import CHECKS, JOBS
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.regions.choice import newest_failure, servers_to_ask
 from nomad_exporter.regions.store import RegionStore

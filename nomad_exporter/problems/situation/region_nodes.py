@@ -16,10 +16,10 @@ from nomad_exporter.jobs.read.client_symptoms import ClientSymptom, LastStarts
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.problems.situation.knowledge import Knowledge
+from nomad_exporter.problems.situation.stores import Stores
 
 
 class NodesGap(NamedTuple):
@@ -47,20 +47,20 @@ def last_known_nodes(known: JudgedNodes | NodesGap | None) -> JudgedNodes | None
     return known.outdated if isinstance(known, NodesGap) else known
 
 
-def find_region_nodes(known: Knowledge, clusters: Iterable[ClusterState], now: Instant) -> RegionNodes:
+def find_region_nodes(known: Stores, clusters: Iterable[ClusterState], now: Instant) -> RegionNodes:
     """Return what is known about the nodes of each of the ``clusters`` in which a server is monitored."""
     fresh = known.nodes(now)
     regions = [cluster.key for cluster in clusters if cluster.servers]
     return {region: fresh.get(region) or _explain_gap(known, region, now) for region in regions}
 
 
-def find_node_skews(known: Knowledge, clusters: Iterable[ClusterState], now: Instant) -> Mapping[RegionKey, int]:
+def find_node_skews(known: Stores, clusters: Iterable[ClusterState], now: Instant) -> Mapping[RegionKey, int]:
     """Return the skew of each of the ``clusters`` whose nodes have been listed."""
     listings = (known.regions.get(cluster.key, NODES) for cluster in clusters)
     return {listing.region: listing.skew_at(now) for listing in listings if listing}
 
 
-def _explain_gap(known: Knowledge, region: RegionKey, now: Instant) -> NodesGap:
+def _explain_gap(known: Stores, region: RegionKey, now: Instant) -> NodesGap:
     outcomes = [server[NODES].failure for server in known.store.servers_of(region)]
     failures = [failure for failure in outcomes if failure]
     denials = [failure for failure in failures if failure.reason is FailureReason.UNAUTHORIZED]

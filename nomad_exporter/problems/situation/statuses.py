@@ -16,17 +16,17 @@ from nomad_exporter.jobs.conditions import Condition, JobStatus
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import JobKey, JobKind
-from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.jobs.sources import JOBS
 from nomad_exporter.nodes.judge.conditions import RUNNING, NodeCondition
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.situation.fleet_state import Circumstances, FleetState, RegionTimelines, Timelines
-from nomad_exporter.problems.situation.knowledge import Knowledge
 from nomad_exporter.problems.situation.region_nodes import failing_node_ids
 from nomad_exporter.problems.situation.silent_clients import Silence
+from nomad_exporter.problems.situation.stores import Stores
 from nomad_exporter.problems.situation.timeline import UNSEEN
-from nomad_exporter.regions.subject import RegionSource
+from nomad_exporter.regions.lists import RegionSource
 
 
 class MachineStatus(Status):
@@ -125,7 +125,7 @@ def _status_when_read(judged: JudgedJob) -> JobStatus:
 
 
 class _Followed(NamedTuple):
-    """A subject whose members have timelines."""
+    """A region list whose members have timelines."""
 
     source: RegionSource[Any, Any]
     members: Callable[[Any], Mapping[Hashable, Any]]
@@ -146,7 +146,7 @@ _NODES = _Followed(NODES, lambda nodes: nodes.by_id, _of_node)
 _JOBS = _Followed(JOBS, lambda jobs: jobs.by_key, _of_job)
 
 
-def next_timelines(before: RegionTimelines, known: Knowledge, now: Instant) -> RegionTimelines:
+def next_timelines(before: RegionTimelines, known: Stores, now: Instant) -> RegionTimelines:
     """Return the timelines of all nodes and jobs at this instant. A region at rest costs nothing for each of them."""
     failing_nodes = failing_node_ids(known.jobs(now), known.nodes(now), now)
     after = {}

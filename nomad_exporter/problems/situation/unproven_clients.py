@@ -9,7 +9,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.jobs.read.options import SilentNode, SilentNodes
 from nomad_exporter.nodes.read.node import Node
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.problems.situation.detection import find_detection

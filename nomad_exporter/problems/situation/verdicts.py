@@ -23,7 +23,7 @@ from nomad_exporter.nomad.mistakes import MOVE_THE_SETTINGS
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.situation.advice import needs_advice, with_advice
 from nomad_exporter.problems.situation.fleet_state import ClientProfile
-from nomad_exporter.problems.situation.knowledge import Knowledge
+from nomad_exporter.problems.situation.stores import Stores
 
 R = TypeVar("R")
 
@@ -32,7 +32,7 @@ MOVE_THE_SEED = f"To monitor the whole cluster, add the seed to --config.file, u
 
 
 def judge_with_advice(
-    known: Knowledge, entries: Iterable[Entry[Any]], now: Instant, questions: Collection[Question] = tuple(Question)
+    known: Stores, entries: Iterable[Entry[Any]], now: Instant, questions: Collection[Question] = tuple(Question)
 ) -> list[JudgedAgent]:
     """Return the verdicts about the agents in ``entries``, in the same order.
 
@@ -51,7 +51,7 @@ def judge_with_advice(
 
 
 def judge_alike(
-    known: Knowledge, entries: Iterable[Entry[R]], now: Instant
+    known: Stores, entries: Iterable[Entry[R]], now: Instant
 ) -> list[tuple[JudgedAgent, Sequence[Entry[R]]]]:
     """Return the ``entries`` in groups, each with the verdicts about its first agent.
 
@@ -76,13 +76,13 @@ def judge_alike(
     return list(zip(judged_agents, groups.values(), strict=True))
 
 
-def _possible_servers(known: Knowledge) -> list[Snapshot]:
+def _possible_servers(known: Stores) -> list[Snapshot]:
     """Return the agents on which a quorum verdict can depend."""
     return [entry.snapshot for entry in known.store.entries() if not entry.snapshot.agent.is_discovered_client]
 
 
 def _judge_with_quorum(
-    known: Knowledge,
+    known: Stores,
     possible_servers: Sequence[Snapshot],
     selected: Sequence[Snapshot],
     now: Instant,
@@ -100,7 +100,7 @@ def _judge_with_quorum(
     return [_withhold_safe_to_stop(judged, gaps) for judged in judged_agents]
 
 
-def _with_advice_on_servers(known: Knowledge, judged: JudgedAgent) -> JudgedAgent:
+def _with_advice_on_servers(known: Stores, judged: JudgedAgent) -> JudgedAgent:
     verdict = judged.verdicts[Question.QUORUM]
     advised = advise_unmonitored(verdict, judged.snapshot.agent.cluster, known.discoveries, known.ignored_discovery)
     return judged if advised is verdict else judged.with_verdict(advised)
@@ -118,7 +118,7 @@ def _withhold_safe_to_stop(judged: JudgedAgent, gaps: Mapping[str, Verdict]) -> 
     return judged.with_verdict(gap)
 
 
-def judge_clusters(known: Knowledge, judged_agents: Sequence[JudgedAgent], now: Instant) -> list[ClusterState]:
+def judge_clusters(known: Stores, judged_agents: Sequence[JudgedAgent], now: Instant) -> list[ClusterState]:
     """Return the state of each cluster, given the verdicts about all its agents."""
     return cluster_states(
         judged_agents, known.store.polled_clusters, now, known.thresholds, listed=known.listed_clusters

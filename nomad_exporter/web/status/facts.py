@@ -19,7 +19,7 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.problems.situation.expiry import has_unseen_certificate
-from nomad_exporter.web.site import Site
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.status.machines import ListedNode, Machine
 from nomad_exporter.web.status.words import age_text, span_text, time_text
 
@@ -53,12 +53,12 @@ class MachineFacts(NamedTuple):
     stats: Stats
 
 
-def machine_facts(site: Site, machine: Machine, now: Instant) -> MachineFacts:
+def machine_facts(app_state: AppState, machine: Machine, now: Instant) -> MachineFacts:
     """Return the known facts about a machine."""
     stats: Stats = {}
     if machine.agent:
-        stats = agent_stats(machine.agent.snapshot, now, site.thresholds.max_age)
-        facts = dict(agent_facts(machine.agent.snapshot, _find_leader(site, machine.agent), now))
+        stats = agent_stats(machine.agent.snapshot, now, app_state.thresholds.max_age)
+        facts = dict(agent_facts(machine.agent.snapshot, _find_leader(app_state, machine.agent), now))
     else:
         facts = {"Agent": "The exporter does not poll this client, and knows only what the servers report."}
     if machine.node:
@@ -66,12 +66,12 @@ def machine_facts(site: Site, machine: Machine, now: Instant) -> MachineFacts:
     return MachineFacts(facts, stats)
 
 
-def _find_leader(site: Site, judged_agent: JudgedAgent) -> Snapshot | None:
+def _find_leader(app_state: AppState, judged_agent: JudgedAgent) -> Snapshot | None:
     """Return the leader of an agent's region, or None if the leader is unknown or not monitored."""
     quorum = judged_agent.quorum_state
     if quorum is None or quorum.elected is None:
         return None
-    entry = site.store.get(quorum.elected.agent, judged_agent.snapshot.agent.cluster)
+    entry = app_state.store.get(quorum.elected.agent, judged_agent.snapshot.agent.cluster)
     return entry.snapshot if entry else None
 
 

@@ -10,10 +10,10 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.http_server.http import HTTPError, Request, Response
 from nomad_exporter.jobs.report.selection import select_jobs
 from nomad_exporter.problems.situation.region_jobs import all_regions
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.health_jobs import single_value
 from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import first_value, is_number_in
-from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.links import Links
 from nomad_exporter.web.status.words import time_text
 from nomad_exporter.web.templates import render_html
@@ -56,9 +56,9 @@ class PageFrame:
         return page if self.refresh == "off" else page.with_header("Refresh", next_refresh)
 
 
-def build_frame(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> PageFrame:
+def build_frame(routes: Sequence[Route], app_state: AppState, request: Request, now: Instant) -> PageFrame:
     """Return the frame for a request. Raises HTTPError for an invalid ``?refresh``, and for several namespaces."""
-    links = Links(site, request, all_regions(site.store, site.discoveries), _chosen_namespace(request))
+    links = Links(app_state, request, all_regions(app_state.store, app_state.discoveries), _chosen_namespace(request))
     return PageFrame(routes, links, _refresh(request), now)
 
 

@@ -20,7 +20,7 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.selection import with_causes_and_effects
 from nomad_exporter.problems.traits import Area
-from nomad_exporter.web.site import Site
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.jobs import JobRow, ShownJob, count_check_results, job_row, list_numbers
 from nomad_exporter.web.status.pauses import shown_problems
@@ -71,12 +71,12 @@ class JobPage:
 
 
 def build_job_page(
-    site: Site, listed: ShownJob, now: Instant, *, has_several_regions: bool, has_all_rows: bool
+    app_state: AppState, listed: ShownJob, now: Instant, *, has_several_regions: bool, has_all_rows: bool
 ) -> JobPage:
     """Build the page of a job. ``has_all_rows`` lists more of its ended problems."""
     judged = listed.judged
     job = judged.job
-    record, alerts = site.record_with_alerts(now)
+    record, alerts = app_state.record_with_alerts(now)
 
     def is_about_job(problem: Problem) -> bool:
         if problem.kind is Kind.PROBLEMS_UNKNOWN:
@@ -91,10 +91,10 @@ def build_job_page(
     options = {"has_several_regions": has_several_regions, "has_all_rows": has_all_rows}
     faults, notices = faults_and_notices(own_problems, alerts, now, **options)
     entity = about_job(listed.region, job.key)
-    events = [dated for dated in site.recent_events() if entity in dated.event.entities]
+    events = [dated for dated in app_state.recent_events() if entity in dated.event.entities]
     checks = {group.name: group for group in judged.checks.groups}
     return JobPage(
-        row=job_row(listed, site.fleet_state(), now),
+        row=job_row(listed, app_state.fleet_state(), now),
         tone=tone_with_problems(listed.status.tone, [each for each in own_problems if each.about.job_key]),
         problems=faults,
         notices=notices,

@@ -14,7 +14,7 @@ from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.texts import name_namespaces
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.check_results import GroupChecks, RegionChecks
-from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.jobs.sources import JOBS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.situation.fleet_state import FleetState
 from nomad_exporter.problems.situation.statuses import job_statuses

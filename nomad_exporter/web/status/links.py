@@ -14,8 +14,8 @@ from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.problems.problem import Problem
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.route import Route
-from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.machines import Machine
 
 MAX_CHOICES = 20
@@ -42,7 +42,7 @@ class SearchForm(NamedTuple):
 class Links:
     """Makes the URLs on the page that answers ``request``. They are relative, so they work behind any proxy."""
 
-    site: Site
+    app_state: AppState
     request: Request
     regions: Sequence[RegionKey]
     """All monitored regions."""
@@ -131,7 +131,7 @@ class Links:
 
     def for_programs(self, routes: Sequence[Route], machine: Machine | None = None) -> list[Link]:
         """Return the links at the foot of a page. On the page of a ``machine``, they select that machine's agent."""
-        is_agent_implied = bool(self.site.own_agent) or not self.site.may_have_several_agents
+        is_agent_implied = bool(self.app_state.own_agent) or not self.app_state.may_have_several_agents
         links = []
         for route in routes:
             if route.is_per_agent and machine and machine.agent:
@@ -149,7 +149,7 @@ class Links:
 
     def spell_out(self, link: Link) -> str:
         """Return the address of a relative link for a reader to copy, with the external URL or the route prefix."""
-        return f"{self.site.base_url}/{link.url.removeprefix('./')}"
+        return f"{self.app_state.base_url}/{link.url.removeprefix('./')}"
 
     def to_verdict(self, region: RegionKey, key: JobKey) -> str:
         """Return the URL of the verdict about a job."""
@@ -174,7 +174,9 @@ class Links:
         return ""
 
     def _to_agent_route(self, route: Route, machine: Machine) -> Link:
-        must_select = self.site.store.size > 1 or (route.needs_selection and self.site.may_have_several_agents)
+        must_select = self.app_state.store.size > 1 or (
+            route.needs_selection and self.app_state.may_have_several_agents
+        )
         # With ?agent, a scrape would lack the series of the cluster, of the problems and of the exporter.
         parameters = self._selecting(machine) if must_select else {}
         return Link(route.title, _url(route.path, parameters))
@@ -185,7 +187,7 @@ class Links:
 
     def _to_node(self, region: RegionKey, node: Node) -> str:
         """Return the URL of a node's machine. Use the node ID if the agent of another machine has the same name."""
-        entry = self.site.store.get(node.name, region.cluster)
+        entry = self.app_state.store.get(node.name, region.cluster)
         is_name_taken = entry is not None and entry.snapshot.node_id != node.id
         return self._to_name(region, node.id if is_name_taken else node.name)
 
@@ -193,8 +195,8 @@ class Links:
         return self.to("/", agent=name, **self._place(region))
 
     def _in_nomad(self, region: RegionKey, path: str) -> str:
-        of_cluster = (url for key, url in self.site.ui_urls.items() if key.cluster == region.cluster)
-        base = self.site.ui_urls.get(region) or next(of_cluster, "")
+        of_cluster = (url for key, url in self.app_state.ui_urls.items() if key.cluster == region.cluster)
+        base = self.app_state.ui_urls.get(region) or next(of_cluster, "")
         if not base:
             return ""
         query = "" if region.name == UNKNOWN_REGION else f"?region={_segment(region.name)}"

@@ -20,9 +20,9 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.problems.situation.region_jobs import of_clusters
 from nomad_exporter.problems.situation.situation import Situation, in_clusters, whole_situation
 from nomad_exporter.problems.situation.statuses import MachineStatus
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import enum_parameter, first_value, is_number_in, selected_clusters
-from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.frame import PageFrame, build_frame
 from nomad_exporter.web.status.jobs import JobRow, ShownJob, find_jobs, job_row
 from nomad_exporter.web.status.links import Link
@@ -56,12 +56,12 @@ class RowList(Generic[Row]):
         return max(1, math.ceil(self.total / ROWS_PER_PAGE))
 
 
-def job_list(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
+def job_list(routes: Sequence[Route], app_state: AppState, request: Request, now: Instant) -> Response:
     """Return the jobs that ``?q``, ``?cluster``, ``?namespace`` and ``?state`` select. Raises HTTPError."""
-    frame = build_frame(routes, site, request, now)
-    regions = of_clusters(site.jobs(now), selected_clusters(site, request))
-    jobs = matching_jobs(find_jobs(regions, site.fleet_state(), namespace=frame.links.namespace), _words(request))
-    listed = list_jobs(site, regions, _with_status(jobs, JobStatus, request), _page(request), now)
+    frame = build_frame(routes, app_state, request, now)
+    regions = of_clusters(app_state.jobs(now), selected_clusters(app_state, request))
+    jobs = matching_jobs(find_jobs(regions, app_state.fleet_state(), namespace=frame.links.namespace), _words(request))
+    listed = list_jobs(app_state, regions, _with_status(jobs, JobStatus, request), _page(request), now)
     namespaces = {name for entry in regions if entry.last_known for name in entry.last_known.tally_by_namespace}
     filters = {
         "State": _status_choices(frame, jobs, JobStatus),
@@ -71,11 +71,11 @@ def job_list(routes: Sequence[Route], site: Site, request: Request, now: Instant
     return respond_with_lists(frame, "Jobs", jobs=listed, filters=filters)
 
 
-def machine_list(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
+def machine_list(routes: Sequence[Route], app_state: AppState, request: Request, now: Instant) -> Response:
     """Return the machines that ``?q``, ``?cluster``, ``?role`` and ``?state`` select. Raises HTTPError."""
-    frame = build_frame(routes, site, request, now)
+    frame = build_frame(routes, app_state, request, now)
     roles = enum_parameter(Role, "role", request.query_params)
-    situation = _situation(site, request, now)
+    situation = _situation(app_state, request, now)
     machines = matching_machines(find_machines(situation), _words(request), situation.leaders)
     machines = [machine for machine in machines if not roles or machine.roles & roles]
     listed = list_machines(situation, _with_status(machines, MachineStatus, request), _page(request))
@@ -87,24 +87,24 @@ def machine_list(routes: Sequence[Route], site: Site, request: Request, now: Ins
     return respond_with_lists(frame, "Machines", machines=listed, filters=filters)
 
 
-def search(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
+def search(routes: Sequence[Route], app_state: AppState, request: Request, now: Instant) -> Response:
     """Return the first jobs and the first machines that match ``?q``. Raises HTTPError for an invalid parameter."""
-    frame = build_frame(routes, site, request, now)
+    frame = build_frame(routes, app_state, request, now)
     words = _words(request)
-    situation = _situation(site, request, now)
+    situation = _situation(app_state, request, now)
     all_jobs = find_jobs(situation.jobs, situation.fleet_state, namespace=frame.links.namespace)
-    jobs = list_jobs(site, situation.jobs, matching_jobs(all_jobs, words), 1, now)
+    jobs = list_jobs(app_state, situation.jobs, matching_jobs(all_jobs, words), 1, now)
     machines = list_machines(situation, matching_machines(find_machines(situation), words, situation.leaders), 1)
     filters = {"Namespace": frame.links.namespace_choices(), "Cluster": frame.links.cluster_choices()}
     return respond_with_lists(frame, "Search", jobs=jobs, machines=machines, filters=filters)
 
 
 def list_jobs(
-    site: Site, regions: Sequence[RegionJobs], jobs: Sequence[ShownJob], page: int, now: Instant
+    app_state: AppState, regions: Sequence[RegionJobs], jobs: Sequence[ShownJob], page: int, now: Instant
 ) -> RowList[JobRow]:
     """Return a page of some ``jobs`` of these ``regions``."""
     page, shown = _slice(jobs, page)
-    fleet_state = site.fleet_state()
+    fleet_state = app_state.fleet_state()
     gaps = [
         f"The jobs of {entry.region.place} are not known, because {entry.known.cause}. {entry.known.remedy}"
         for entry in regions
@@ -173,9 +173,9 @@ def _status_choices(frame: PageFrame, members: Sequence[Member], statuses: type[
     return frame.links.choices("state", {"": f"all {len(members):,}", **texts})
 
 
-def _situation(site: Site, request: Request, now: Instant) -> Situation:
-    clusters = selected_clusters(site, request)
-    return in_clusters(whole_situation(site, now), clusters)
+def _situation(app_state: AppState, request: Request, now: Instant) -> Situation:
+    clusters = selected_clusters(app_state, request)
+    return in_clusters(whole_situation(app_state, now), clusters)
 
 
 def _words(request: Request) -> Sequence[str]:

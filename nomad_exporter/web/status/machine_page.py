@@ -11,7 +11,7 @@ from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.selection import with_causes_and_effects
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.web.site import Site
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.facts import MachineFacts, machine_facts
 from nomad_exporter.web.status.machines import Machine
@@ -57,7 +57,9 @@ def machines_named(machines: Sequence[Machine], name: str, clusters: Collection[
     return found
 
 
-def build_machine_page(site: Site, machine: Machine, situation: Situation, *, has_all_rows: bool) -> MachinePage:
+def build_machine_page(
+    app_state: AppState, machine: Machine, situation: Situation, *, has_all_rows: bool
+) -> MachinePage:
     """Build the page of a machine of this situation. ``has_all_rows`` lists more of the effects of its problems."""
     now = situation.now
 
@@ -73,14 +75,14 @@ def build_machine_page(site: Site, machine: Machine, situation: Situation, *, ha
         arose_here = machine.node is not None and problem.arose_on == machine.node.judged.node.id
         return arose_here or is_about_machine(problem)
 
-    record, alerts = site.record_with_alerts(now)
+    record, alerts = app_state.record_with_alerts(now)
     problems = with_causes_and_effects(shown_problems(record, situation.jobs), is_shown)
     if machine.node:
         problems += room_of_clients(record.problems, {machine.node.judged.node.id}, now)
     ended = [each for each in record.ended if any(map(is_shown, each.problem.with_causes()))]
     options = {"has_several_regions": situation.has_several_regions, "has_all_rows": has_all_rows}
     faults, notices = faults_and_notices(problems, alerts, now, **options)
-    names = Names(entry.snapshot for entry in site.store.entries())
+    names = Names(entry.snapshot for entry in app_state.store.entries())
     keys = [(machine.region.cluster, name) for name in machine.names]
     return MachinePage(
         row=machine_row(machine, situation),
@@ -88,6 +90,6 @@ def build_machine_page(site: Site, machine: Machine, situation: Situation, *, ha
         problems=faults,
         notices=notices,
         ended=list_ended(ended, now, **options),
-        facts=machine_facts(site, machine, now),
-        changes=recent_changes(site.recent_events(), keys, names, now),
+        facts=machine_facts(app_state, machine, now),
+        changes=recent_changes(app_state.recent_events(), keys, names, now),
     )

@@ -17,7 +17,7 @@ from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.selection import concerns_jobs, with_causes
 from nomad_exporter.problems.situation.situation import Situation
-from nomad_exporter.web.site import Site
+from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.headline import JUST_CHANGED, Headline, headline
 from nomad_exporter.web.status.jobs import JobRow, ShownJob, describe_jobs, find_jobs, job_row
@@ -47,11 +47,11 @@ class NamespacePage:
 
 
 def build_namespace_page(
-    site: Site, situation: Situation, namespace: str, clusters: Collection[str], *, has_all_rows: bool
+    app_state: AppState, situation: Situation, namespace: str, clusters: Collection[str], *, has_all_rows: bool
 ) -> NamespacePage:
     """Build the page of a namespace in the ``clusters`` to which the situation is limited, or else in all clusters."""
     now = situation.now
-    record, alerts = site.record_with_alerts(now)
+    record, alerts = app_state.record_with_alerts(now)
     selection = JobSelection(namespace=namespace)
 
     def is_in_clusters(problem: Problem) -> bool:
@@ -67,7 +67,7 @@ def build_namespace_page(
     faults, notices = faults_and_notices(problems, alerts, now, **options)
     jobs = find_jobs(situation.jobs, situation.fleet_state, namespace=namespace)
     tone, if_fine = _without_problem(situation, namespace, jobs)
-    events = list(_events_of(namespace, clusters, site.recent_events()))
+    events = list(_events_of(namespace, clusters, app_state.recent_events()))
     return NamespacePage(
         tone=tone_of_worst(problems) or tone,
         headline=headline(problems, if_fine, has_several_regions=situation.has_several_regions),

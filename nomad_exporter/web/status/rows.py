@@ -16,7 +16,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.node import Node
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF

@@ -11,7 +11,7 @@ from itertools import cycle
 import pytest
 
 from nomad_exporter.agents.metrics.render import Rendered, render_agent
-from nomad_exporter.agents.poller import Poller, Wire
+from nomad_exporter.agents.poller import Poller, PollTransport
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import Address, Agent
@@ -40,8 +40,8 @@ FLEETING = ("raft_state", "health_transitions", "healthy", "unhealthy", "leader_
 """Counters and events of an election; they depend on when the polls happen."""
 
 
-class ModelWire:
-    """A wire to a simulated agent. The simulated time passes during a request; a killed agent refuses connections."""
+class ClusterTransport:
+    """A transport to a simulated agent. Simulated time passes during a request; a killed agent refuses connections."""
 
     certificates = Certificates()
     closures, token = 0, None
@@ -65,33 +65,33 @@ class ModelWire:
         return REFUSED
 
 
-class BalancedWire:
-    """A wire to a load balancer: each request goes to the next server of the simulated cluster."""
+class BalancedTransport:
+    """A transport to a load balancer: each request goes to the next server of the simulated cluster."""
 
     certificates = Certificates()
     closures, token = 0, None
 
     def __init__(self, cluster: Cluster, _: str) -> None:
-        self._wires = cycle([ModelWire(cluster, name) for name in cluster.world.agents])
+        self._transports = cycle([ClusterTransport(cluster, name) for name in cluster.world.agents])
 
     def get(
         self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
     ) -> Reply | Failure:
-        return next(self._wires).get(path, seconds, body_limit)
+        return next(self._transports).get(path, seconds, body_limit)
 
 
 class Monitor:
     """A poller of a simulated cluster of three servers and one client, and the changes that it reports."""
 
-    def __init__(self, cluster: Cluster, wire: Callable[[Cluster, str], Wire] = ModelWire) -> None:
+    def __init__(self, cluster: Cluster, transport: Callable[[Cluster, str], PollTransport] = ClusterTransport) -> None:
         self.cluster = cluster
         self.agents = [Agent(name, Address("http", "127.0.0.1", 4646)) for name in cluster.world.agents]
         self.store: Store[Rendered] = Store(self.agents, render_agent)
         self.changes: list[Event] = []
-        wires = {agent: wire(cluster, agent.name) for agent in self.agents}
+        transports = {agent: transport(cluster, agent.name) for agent in self.agents}
         self.poller = Poller(
             store=self.store,
-            find_wire=wires.get,
+            find_transport=transports.get,
             tokens=Tokens(self.now),
             clock=self.now,
             seconds=SECONDS,
@@ -153,7 +153,7 @@ def test_calm_cluster_has_no_counters_and_no_events(monitor: Monitor) -> None:
 
 
 def test_servers_behind_a_load_balancer_are_reported_and_not_counted() -> None:
-    monitor = Monitor(calm_cluster(), BalancedWire)
+    monitor = Monitor(calm_cluster(), BalancedTransport)
     monitor.poll_for(60)
 
     assert {tuple(monitor.counters(agent.name)) for agent in monitor.agents} == {()}

@@ -630,7 +630,7 @@ def test_server_that_nomad_2_has_replaced_leaves_only_the_alert_that_pruning_end
     restarted = watched.start_exporter(DISCOVERED.config, "e2:9441")
     watched.watch(1)
 
-    [cluster] = exporter.process.site.store.clusters
+    [cluster] = exporter.process.app_state.store.clusters
     paths = [f"/health/{question}?cluster={cluster}" for question in ("live", "ready")]
     assert all(each.get_page(path) for each in (exporter, restarted) for path in paths)
     assert firing(exporter) == {S3_HAS_FAILED}

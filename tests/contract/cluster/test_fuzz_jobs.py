@@ -14,7 +14,7 @@ from nomad_exporter.jobs.events import compare_jobs
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.jobs.read.source import read_jobs
-from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.jobs.sources import JOBS
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session
@@ -23,7 +23,7 @@ from nomad_exporter.regions.metrics import region_sections
 from tests.support.fuzzing import STATUSES, mutated
 from tests.support.job_server import RECORDING, recorded_allocations
 from tests.support.pages import NOW, get, handle
-from tests.support.region_jobs import REGION, site_with
+from tests.support.region_jobs import REGION, app_state_with
 from tests.support.regions import ANY_SERVER, region_store
 from tests.support.rendering import exposition
 
@@ -112,10 +112,10 @@ def check_metrics(rendered):
 
 
 def check_pages(region):
-    site = site_with(region)
+    app_state = app_state_with(region)
     for accept in ("text/plain", "text/html"):
-        assert handle(site, get("/", accept=accept), NOW).status_code == 200
-    assert handle(site, get("/health/jobs"), NOW).status_code == 503
+        assert handle(app_state, get("/", accept=accept), NOW).status_code == 200
+    assert handle(app_state, get("/health/jobs"), NOW).status_code == 503
 
 
 @pytest.mark.ci

@@ -386,7 +386,7 @@ def monitoring(world, port):
 
 
 def faults_of(exporter):
-    problems = find_problems(whole_situation(exporter.site, now()))
+    problems = find_problems(whole_situation(exporter.app_state, now()))
     return [f"{each.message} {each.remedy}" for each in problems if each.state is not ProblemState.NOTICE]
 
 
@@ -404,10 +404,10 @@ def messages_about(world, port):
 
 def coverage_of(exporter):
     """Return the agents that are polled, and the statuses of the questions about agents and jobs."""
-    agents = sorted(entry.snapshot.agent.key for entry in exporter.site.store.entries())
-    clusters = "&".join(f"cluster={cluster}" for cluster in exporter.site.store.clusters)
+    agents = sorted(entry.snapshot.agent.key for entry in exporter.app_state.store.entries())
+    clusters = "&".join(f"cluster={cluster}" for cluster in exporter.app_state.store.clusters)
     paths = (f"/health/ready?{clusters}", "/health/jobs")
-    return agents, [handle(exporter.site, get(path), now()).status_code for path in paths]
+    return agents, [handle(exporter.app_state, get(path), now()).status_code for path in paths]
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)

@@ -13,13 +13,13 @@ from nomad_exporter.agents.metrics.render import render_agent
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
 from nomad_exporter.nodes.read.source import NODE_LIST
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply
 from nomad_exporter.nomad.sources.agent_self import RAFT_SERVERS_LIMIT
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from tests.support.hostile import HEALTHY_SERVER, autopilot_body, configuration, members_body, peers, server_body
-from tests.support.pages import NOW, get, handle, site_of
+from tests.support.pages import NOW, app_state_of, get, handle
 from tests.support.regions import ANY_SERVER, region_store
 from tests.support.work import work
 
@@ -86,9 +86,9 @@ def poll_and_serve(bodies: Bodies) -> None:
         fleet = [entry.snapshot for entry in store.entries()]
         known = next_state(known, fleet, store.polled_clusters, NOW, WITH_AUTOPILOT)
     assert regions.fresh_entries(NOW)
-    site = site_of(store, WITH_AUTOPILOT, regions)
+    app_state = app_state_of(store, WITH_AUTOPILOT, regions)
     for path in ("/metrics", "/health/quorum", "/health/quorum?agent=a0", "/"):
-        assert handle(site, get(path), NOW).status_code in (200, 503)
+        assert handle(app_state, get(path), NOW).status_code in (200, 503)
 
 
 DEFAULTS = {

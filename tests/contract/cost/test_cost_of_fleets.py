@@ -33,7 +33,7 @@ from tests.support.answers import HEALTHY, health
 from tests.support.clusters import client_setups, elected_cluster, pass_time, server_setups
 from tests.support.discovery import INTERVAL, Watcher
 from tests.support.fleets import gossip, raft, self_answer
-from tests.support.pages import NOW, get, site_of
+from tests.support.pages import NOW, app_state_of, get
 from tests.support.profiles import share
 from tests.support.work import work
 
@@ -122,7 +122,7 @@ def open_page(target: str, fleet: Fleet, **headers: str) -> None:
     """Call the handler itself: a page may be made in another thread, whose work would not be counted."""
     request = get(target, **headers)
     (route,) = (route for route in ROUTES if route.path == request.path)
-    route.handler(site_of(fleet.store), request, NOW)
+    route.handler(app_state_of(fleet.store), request, NOW)
 
 
 def open_probe(path: str, fleet: Fleet) -> None:
@@ -238,9 +238,9 @@ def work_of_discovery(make: Callable[[int], Watcher], size: int) -> dict[str, in
         log_discoveries([before], [watcher.shown])
 
     def open_discovered_page(path: str) -> None:
-        site = replace(site_of(watcher.store), discoveries=[watcher.shown])
+        app_state = replace(app_state_of(watcher.store), discoveries=[watcher.shown])
         (route,) = (route for route in ROUTES if route.path == get(path).path)
-        route.handler(site, get(path), watcher.now())
+        route.handler(app_state, get(path), watcher.now())
 
     pass_time(watcher.cluster, INTERVAL)  # The clients register.
     watcher.poll()

@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter.agents.snapshot import Reading
-from nomad_exporter.app.job_subjects import REFRESH_INTERVALS, job_subjects
-from nomad_exporter.app.node_subject import node_subject
+from nomad_exporter.app.jobs import REFRESH_INTERVALS, wire_jobs
+from nomad_exporter.app.nodes import wire_nodes
 from nomad_exporter.jobs.causes import Cause
 from nomad_exporter.jobs.checks.options import CheckOptions
 from nomad_exporter.jobs.checks.source import read_checks
@@ -26,8 +26,8 @@ from nomad_exporter.jobs.read.model import JobKey, Jobs
 from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.jobs.read.session import MAX_SINGLE_REQUESTS
 from nomad_exporter.jobs.read.source import read_jobs
+from nomad_exporter.jobs.sources import CHECKS, JOBS
 from nomad_exporter.jobs.states import JobState
-from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session
@@ -92,13 +92,13 @@ class Region:
         """Forget all earlier reads."""
         self.store = RegionStore(render_listing)
         self.store.configure(
-            replace(subject, clusters=frozenset({REGION.cluster}))
-            for subject in [node_subject(CONFIG), *job_subjects(CONFIG, find_checks=self._find_checks)]
+            replace(region_list, clusters=frozenset({REGION.cluster}))
+            for region_list in [wire_nodes(CONFIG), *wire_jobs(CONFIG, find_checks=self._find_checks)]
         )
 
     @property
     def entry(self):
-        (entry,) = (entry for entry in self.store.fresh_entries(self.now) if entry.listing.subject.source is JOBS)
+        (entry,) = (entry for entry in self.store.fresh_entries(self.now) if entry.listing.region_list.source is JOBS)
         return entry
 
     @property

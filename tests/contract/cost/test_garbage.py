@@ -21,7 +21,7 @@ from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.sources import MIB, SELF
 from nomad_exporter.web.routes import ROUTES
 from tests.support.agents import RecordedAgent, Script, free_port, scripted, sending
-from tests.support.pages import NOW, fleet, get, handle, site_of
+from tests.support.pages import NOW, app_state_of, fleet, get, handle
 from tests.support.transports import CREDENTIALS, LOOPBACK, OK, SERVER, fresh_credentials, transport
 
 REPETITIONS = 20
@@ -30,7 +30,7 @@ REPETITIONS = 20
 AGENTS = 200
 """The number of agents on a page: each must leave less than one object. An event loop leaves some fifty."""
 
-SITE = site_of(fleet(*(f"a{number}" for number in range(AGENTS))))
+SITE = app_state_of(fleet(*(f"a{number}" for number in range(AGENTS))))
 
 
 @pytest.fixture(autouse=True)
@@ -60,8 +60,8 @@ def test_page_leaves_no_agent(path: str, query: str, accept: str) -> None:
 
 def poll(address: Address, credentials: Credentials = CREDENTIALS, tls: Tls = Tls(skip_verify=True)) -> int:  # noqa: B008  # Frozen.
     """Return how many objects the polls of an agent leave."""
-    with transport(address, credentials, tls) as wire:
-        return garbage_of(lambda: [wire.get(SELF.path, 0.05) for _ in range(REPETITIONS)])
+    with transport(address, credentials, tls) as sender:
+        return garbage_of(lambda: [sender.get(SELF.path, 0.05) for _ in range(REPETITIONS)])
 
 
 def test_answer_leaves_nothing() -> None:
@@ -80,9 +80,9 @@ def test_removed_agent_leaves_nothing() -> None:
     network = Network()
 
     def poll_and_remove() -> None:
-        wire = Transport(agent, files, network)
-        wire.get(SELF.path, 0.05)
-        wire.close()
+        sender = Transport(agent, files, network)
+        sender.get(SELF.path, 0.05)
+        sender.close()
 
     assert garbage_of(lambda: [poll_and_remove() for _ in range(REPETITIONS)]) < REPETITIONS
 

@@ -148,10 +148,10 @@ def token_agent(files: Files) -> Iterator[tuple[RecordedAgent, Transport]]:
     replace_file(files.token, b"old\n")
     with (
         RecordedAgent(SERVER) as agent,
-        transport(agent.address, credentials=Credentials(token_file=files.token)) as wire,
+        transport(agent.address, credentials=Credentials(token_file=files.token)) as sender,
     ):
-        assert wire.get(SELF.path, PATIENCE) == ANSWER
-        yield agent, wire
+        assert sender.get(SELF.path, PATIENCE) == ANSWER
+        yield agent, sender
 
 
 def tokens(agent: RecordedAgent) -> list[str]:
@@ -159,10 +159,10 @@ def tokens(agent: RecordedAgent) -> list[str]:
 
 
 def test_next_request_has_the_new_token(files: Files, token_agent: tuple[RecordedAgent, Transport]) -> None:
-    agent, wire = token_agent
+    agent, sender = token_agent
     replace_file(files.token, b"new\n")
 
-    assert wire.get(SELF.path, PATIENCE) == ANSWER
+    assert sender.get(SELF.path, PATIENCE) == ANSWER
     assert tokens(agent) == ["old", "new"]
 
 
@@ -179,11 +179,11 @@ def test_next_request_has_the_new_token(files: Files, token_agent: tuple[Recorde
 def test_last_token_is_kept_while_its_file_is_invalid(
     files: Files, token_agent: tuple[RecordedAgent, Transport], damage: Callable[[Path], object]
 ) -> None:
-    agent, wire = token_agent
+    agent, sender = token_agent
     damage(files.token)
-    meanwhile = wire.get(SELF.path, PATIENCE)
+    meanwhile = sender.get(SELF.path, PATIENCE)
     replace_file(files.token, b"new")
-    after = wire.get(SELF.path, PATIENCE)
+    after = sender.get(SELF.path, PATIENCE)
 
     assert [meanwhile, after] == [ANSWER, ANSWER]
     assert tokens(agent) == ["old", "old", "new"]
@@ -215,9 +215,9 @@ def test_rejected_token_is_replaced_and_retried_at_once(files: Files, status: in
     replace_file(files.token, b"old")
     with (
         TokenChecker(status, "new", lambda: replace_file(files.token, b"new")) as agent,
-        transport(agent.address, credentials=Credentials(token_file=files.token)) as wire,
+        transport(agent.address, credentials=Credentials(token_file=files.token)) as sender,
     ):
-        reply = wire.get(SELF.path, PATIENCE)
+        reply = sender.get(SELF.path, PATIENCE)
 
     assert reply == ANSWER
     assert tokens(agent) == ["old", "new"]
@@ -229,9 +229,9 @@ def test_rejected_token_is_retried_only_once(files: Files, status: int) -> None:
     replace_file(files.token, b"old")
     with (
         TokenChecker(status, "never", lambda: replace_file(files.token, b"new-%d" % next(numbers))) as agent,
-        transport(agent.address, credentials=Credentials(token_file=files.token)) as wire,
+        transport(agent.address, credentials=Credentials(token_file=files.token)) as sender,
     ):
-        reply = wire.get(SELF.path, PATIENCE)
+        reply = sender.get(SELF.path, PATIENCE)
 
     assert reply == Reply(status, b"")
     assert tokens(agent) == ["old", "new-0"]
@@ -242,9 +242,9 @@ def test_unchanged_token_is_not_retried(files: Files, status: int) -> None:
     replace_file(files.token, b"old")
     with (
         TokenChecker(status, "new", lambda: None) as agent,
-        transport(agent.address, credentials=Credentials(token_file=files.token)) as wire,
+        transport(agent.address, credentials=Credentials(token_file=files.token)) as sender,
     ):
-        reply = wire.get(SELF.path, PATIENCE)
+        reply = sender.get(SELF.path, PATIENCE)
 
     assert reply == Reply(status, b"")
     assert tokens(agent) == ["old"]
@@ -253,9 +253,9 @@ def test_unchanged_token_is_not_retried(files: Files, status: int) -> None:
 def test_token_of_the_environment_is_not_retried() -> None:
     with (
         TokenChecker(403, "new", lambda: None) as agent,
-        transport(agent.address, credentials=Credentials(token=Secret("old"))) as wire,
+        transport(agent.address, credentials=Credentials(token=Secret("old"))) as sender,
     ):
-        reply = wire.get(SELF.path, PATIENCE)
+        reply = sender.get(SELF.path, PATIENCE)
 
     assert reply == Reply(403, b"")
     assert tokens(agent) == ["old"]
@@ -272,9 +272,9 @@ def test_retry_has_only_the_rest_of_the_timeout(files: Files) -> None:
 
     with (
         scripted(script) as address,
-        transport(address, credentials=Credentials(token_file=files.token)) as wire,
+        transport(address, credentials=Credentials(token_file=files.token)) as sender,
     ):
-        failed = wire.get(SELF.path, 0.2)
+        failed = sender.get(SELF.path, 0.2)
 
     assert failed == Failure(FailureReason.TIMEOUT, "no complete response within 200ms")
 
@@ -284,20 +284,20 @@ def test_retry_has_only_the_rest_of_the_timeout(files: Files) -> None:
 
 def test_new_ca_rejects_an_agent_of_the_old_ca(files: Files, ca: trustme.CA, new_ca: trustme.CA) -> None:
     replace_file(files.ca, ca.cert_pem.bytes())
-    with TlsAgent(server_side(ca)) as agent, transport(agent.address, Tls(ca_file=files.ca)) as wire:
-        before = describe(wire.get(SELF.path, PATIENCE))
+    with TlsAgent(server_side(ca)) as agent, transport(agent.address, Tls(ca_file=files.ca)) as sender:
+        before = describe(sender.get(SELF.path, PATIENCE))
         replace_file(files.ca, new_ca.cert_pem.bytes())
-        after = describe(wire.get(SELF.path, PATIENCE))
+        after = describe(sender.get(SELF.path, PATIENCE))
 
     assert [before, after] == ["ok", "untrusted"]
 
 
 def test_new_ca_rejects_an_agent_with_an_open_connection(files: Files, ca: trustme.CA, new_ca: trustme.CA) -> None:
     replace_file(files.ca, ca.cert_pem.bytes())
-    with RecordedAgent(SERVER, server_side(ca)) as agent, transport(agent.address, Tls(ca_file=files.ca)) as wire:
-        before = describe(wire.get(SELF.path, PATIENCE))
+    with RecordedAgent(SERVER, server_side(ca)) as agent, transport(agent.address, Tls(ca_file=files.ca)) as sender:
+        before = describe(sender.get(SELF.path, PATIENCE))
         replace_file(files.ca, new_ca.cert_pem.bytes())
-        after = describe(wire.get(SELF.path, PATIENCE))
+        after = describe(sender.get(SELF.path, PATIENCE))
 
     assert [before, after] == ["ok", "untrusted"]
 
@@ -307,10 +307,10 @@ def test_ca_removed_from_the_folder_is_not_trusted(files: Files, ca: trustme.CA,
     folder.mkdir()
     (folder / "old.pem").write_bytes(ca.cert_pem.bytes())
     (folder / "new.pem").write_bytes(new_ca.cert_pem.bytes())
-    with TlsAgent(server_side(ca)) as agent, transport(agent.address, Tls(ca_path=folder)) as wire:
-        before = describe(wire.get(SELF.path, PATIENCE))
+    with TlsAgent(server_side(ca)) as agent, transport(agent.address, Tls(ca_path=folder)) as sender:
+        before = describe(sender.get(SELF.path, PATIENCE))
         (folder / "old.pem").unlink()
-        after = describe(wire.get(SELF.path, PATIENCE))
+        after = describe(sender.get(SELF.path, PATIENCE))
 
     assert [before, after] == ["ok", "untrusted"]
 
@@ -318,12 +318,12 @@ def test_ca_removed_from_the_folder_is_not_trusted(files: Files, ca: trustme.CA,
 def test_agent_with_a_new_ca_is_trusted_once_the_file_has_it(files: Files, ca: trustme.CA, new_ca: trustme.CA) -> None:
     side = server_side(ca)
     replace_file(files.ca, ca.cert_pem.bytes())
-    with TlsAgent(side) as agent, transport(agent.address, Tls(ca_file=files.ca)) as wire:
-        outcomes = [describe(wire.get(SELF.path, PATIENCE))]
+    with TlsAgent(side) as agent, transport(agent.address, Tls(ca_file=files.ca)) as sender:
+        outcomes = [describe(sender.get(SELF.path, PATIENCE))]
         new_ca.issue_cert(LOOPBACK).configure_cert(side)
-        outcomes.append(describe(wire.get(SELF.path, PATIENCE)))
+        outcomes.append(describe(sender.get(SELF.path, PATIENCE)))
         replace_file(files.ca, new_ca.cert_pem.bytes())
-        outcomes.append(describe(wire.get(SELF.path, PATIENCE)))
+        outcomes.append(describe(sender.get(SELF.path, PATIENCE)))
 
     assert outcomes == ["ok", "untrusted", "ok"]
 
@@ -340,12 +340,12 @@ def test_last_ca_is_kept_while_its_file_is_invalid(
     files: Files, ca: trustme.CA, new_ca: trustme.CA, damage: Callable[[Path], object]
 ) -> None:
     replace_file(files.ca, ca.cert_pem.bytes())
-    with TlsAgent(server_side(ca)) as agent, transport(agent.address, Tls(ca_file=files.ca)) as wire:
-        outcomes = [describe(wire.get(SELF.path, PATIENCE))]
+    with TlsAgent(server_side(ca)) as agent, transport(agent.address, Tls(ca_file=files.ca)) as sender:
+        outcomes = [describe(sender.get(SELF.path, PATIENCE))]
         damage(files.ca)
-        outcomes.append(describe(wire.get(SELF.path, PATIENCE)))
+        outcomes.append(describe(sender.get(SELF.path, PATIENCE)))
         replace_file(files.ca, new_ca.cert_pem.bytes())
-        outcomes.append(describe(wire.get(SELF.path, PATIENCE)))
+        outcomes.append(describe(sender.get(SELF.path, PATIENCE)))
 
     assert outcomes == ["ok", "ok", "untrusted"]
 
@@ -357,12 +357,12 @@ def test_new_pair_is_used_once_it_is_complete(files: Files, ca: trustme.CA) -> N
     old, new = ca.issue_cert("old.global.nomad"), ca.issue_cert("new.global.nomad")
     replace_file(files.ca, ca.cert_pem.bytes())
     files.replace_pair(old)
-    with TlsAgent(server_side(ca)) as agent, transport(agent.address, files.tls) as wire:
-        outcomes = [wire.get(SELF.path, PATIENCE)]
+    with TlsAgent(server_side(ca)) as agent, transport(agent.address, files.tls) as sender:
+        outcomes = [sender.get(SELF.path, PATIENCE)]
         replace_file(files.cert, new.cert_chain_pems[0].bytes())
-        outcomes.append(wire.get(SELF.path, PATIENCE))
+        outcomes.append(sender.get(SELF.path, PATIENCE))
         replace_file(files.key, new.private_key_pem.bytes())
-        outcomes.append(wire.get(SELF.path, PATIENCE))
+        outcomes.append(sender.get(SELF.path, PATIENCE))
 
     assert outcomes == [ANSWER] * 3
     assert agent.client_serials == [serial(old), serial(old), serial(new)]
@@ -373,12 +373,12 @@ def test_last_pair_is_kept_while_a_file_is_missing(files: Files, ca: trustme.CA,
     old, new = ca.issue_cert("old.global.nomad"), ca.issue_cert("new.global.nomad")
     replace_file(files.ca, ca.cert_pem.bytes())
     files.replace_pair(old)
-    with TlsAgent(server_side(ca)) as agent, transport(agent.address, files.tls) as wire:
-        outcomes = [wire.get(SELF.path, PATIENCE)]
+    with TlsAgent(server_side(ca)) as agent, transport(agent.address, files.tls) as sender:
+        outcomes = [sender.get(SELF.path, PATIENCE)]
         getattr(files, missing).unlink()
-        outcomes.append(wire.get(SELF.path, PATIENCE))
+        outcomes.append(sender.get(SELF.path, PATIENCE))
         files.replace_pair(new)
-        outcomes.append(wire.get(SELF.path, PATIENCE))
+        outcomes.append(sender.get(SELF.path, PATIENCE))
 
     assert outcomes == [ANSWER] * 3
     assert agent.client_serials == [serial(old), serial(old), serial(new)]
@@ -391,12 +391,12 @@ def test_agents_with_shared_files_all_use_the_new_pair(files: Files, ca: trustme
     contexts = fresh_credentials()
     with contextlib.ExitStack() as stack:
         agents = [stack.enter_context(TlsAgent(server_side(ca))) for _ in range(3)]
-        wires = [Transport(Agent("a", agent.address, tls=files.tls), contexts, Network()) for agent in agents]
-        before = [wire.get(SELF.path, PATIENCE) for wire in wires]
+        senders = [Transport(Agent("a", agent.address, tls=files.tls), contexts, Network()) for agent in agents]
+        before = [sender.get(SELF.path, PATIENCE) for sender in senders]
         files.replace_pair(new)
-        after = [wire.get(SELF.path, PATIENCE) for wire in wires]
-        for wire in wires:
-            wire.close()
+        after = [sender.get(SELF.path, PATIENCE) for sender in senders]
+        for sender in senders:
+            sender.close()
 
     assert before == after == [ANSWER] * 3
     assert [agent.client_serials for agent in agents] == [[serial(old), serial(new)]] * 3
@@ -421,16 +421,16 @@ def test_no_request_fails_during_repeated_rotations(files: Files, ca: trustme.CA
     stop = threading.Event()
     outcomes: list[Reply | Failure] = []
 
-    def send_requests(wire: Transport) -> None:
+    def send_requests(sender: Transport) -> None:
         while not stop.is_set():
-            outcomes.append(wire.get(SELF.path, PATIENCE))
+            outcomes.append(sender.get(SELF.path, PATIENCE))
 
     with (
         TlsAgent(side) as agent,
-        transport(agent.address, files.tls, Credentials(token_file=files.token)) as wire,
+        transport(agent.address, files.tls, Credentials(token_file=files.token)) as sender,
     ):
-        assert wire.get(SELF.path, PATIENCE) == ANSWER
-        clients = [threading.Thread(target=send_requests, args=(wire,)) for _ in range(2)]
+        assert sender.get(SELF.path, PATIENCE) == ANSWER
+        clients = [threading.Thread(target=send_requests, args=(sender,)) for _ in range(2)]
         for client in clients:
             client.start()
         for number in range(1, 11):
@@ -455,49 +455,49 @@ def test_no_request_fails_during_repeated_rotations(files: Files, ca: trustme.CA
 # Expiry times of certificates.
 
 
-def expiries(wire):
-    return wire.certificates.peer[0].expires, wire.certificates.own_expiry
+def expiries(sender):
+    return sender.certificates.peer[0].expires, sender.certificates.own_expiry
 
 
 def test_expiry_is_unknown_before_the_first_connection(files: Files) -> None:
-    with transport(Address("https", LOOPBACK, 1), files.tls) as wire:
-        assert wire.certificates == Certificates()
+    with transport(Address("https", LOOPBACK, 1), files.tls) as sender:
+        assert sender.certificates == Certificates()
 
 
 def test_plain_http_has_no_certificates() -> None:
-    with scripted(answer(b"{}")) as address, transport(address) as wire:
-        wire.get(SELF.path, PATIENCE)
+    with scripted(answer(b"{}")) as address, transport(address) as sender:
+        sender.get(SELF.path, PATIENCE)
 
-        assert wire.certificates == Certificates()
+        assert sender.certificates == Certificates()
 
 
 def test_expiry_of_both_certificates_is_reported(files: Files, ca: trustme.CA) -> None:
     replace_file(files.ca, ca.cert_pem.bytes())
     files.replace_pair(ca.issue_cert("cli.global.nomad", not_after=CLIENT_EXPIRY))
-    with TlsAgent(server_side(ca, not_after=AGENT_EXPIRY)) as agent, transport(agent.address, files.tls) as wire:
-        wire.get(SELF.path, PATIENCE)
+    with TlsAgent(server_side(ca, not_after=AGENT_EXPIRY)) as agent, transport(agent.address, files.tls) as sender:
+        sender.get(SELF.path, PATIENCE)
 
-        assert expiries(wire) == (AGENT_EXPIRY.timestamp(), CLIENT_EXPIRY.timestamp())
+        assert expiries(sender) == (AGENT_EXPIRY.timestamp(), CLIENT_EXPIRY.timestamp())
 
 
 def test_only_agent_expiry_without_a_client_certificate(files: Files, ca: trustme.CA) -> None:
     replace_file(files.ca, ca.cert_pem.bytes())
     with (
         TlsAgent(server_side(ca, not_after=AGENT_EXPIRY)) as agent,
-        transport(agent.address, Tls(ca_file=files.ca)) as wire,
+        transport(agent.address, Tls(ca_file=files.ca)) as sender,
     ):
-        wire.get(SELF.path, PATIENCE)
+        sender.get(SELF.path, PATIENCE)
 
-        assert expiries(wire) == (AGENT_EXPIRY.timestamp(), None)
+        assert expiries(sender) == (AGENT_EXPIRY.timestamp(), None)
 
 
 def test_expiry_of_an_unverified_certificate_is_reported(ca: trustme.CA) -> None:
     with (
         TlsAgent(server_side(ca, not_after=AGENT_EXPIRY)) as agent,
-        transport(agent.address, Tls(skip_verify=True)) as wire,
+        transport(agent.address, Tls(skip_verify=True)) as sender,
     ):
-        assert wire.get(SELF.path, PATIENCE) == ANSWER
-        assert expiries(wire) == (AGENT_EXPIRY.timestamp(), None)
+        assert sender.get(SELF.path, PATIENCE) == ANSWER
+        assert expiries(sender) == (AGENT_EXPIRY.timestamp(), None)
 
 
 def test_expiry_follows_the_rotation_of_both_certificates(files: Files, ca: trustme.CA) -> None:
@@ -505,13 +505,13 @@ def test_expiry_follows_the_rotation_of_both_certificates(files: Files, ca: trus
     files.replace_pair(ca.issue_cert("cli.global.nomad", not_after=CLIENT_EXPIRY))
     side = server_side(ca, not_after=AGENT_EXPIRY)
     later = (CLIENT_EXPIRY.timestamp(), AGENT_EXPIRY.timestamp())
-    with TlsAgent(side) as agent, transport(agent.address, files.tls) as wire:
-        wire.get(SELF.path, PATIENCE)
+    with TlsAgent(side) as agent, transport(agent.address, files.tls) as sender:
+        sender.get(SELF.path, PATIENCE)
         ca.issue_cert(LOOPBACK, not_after=CLIENT_EXPIRY).configure_cert(side)
         files.replace_pair(ca.issue_cert("cli.global.nomad", not_after=AGENT_EXPIRY))
-        wire.get(SELF.path, PATIENCE)
+        sender.get(SELF.path, PATIENCE)
 
-        assert expiries(wire) == later
+        assert expiries(sender) == later
 
 
 @pytest.mark.parametrize(("age", "expiry"), [(0.0, CLIENT_EXPIRY), (60.0, AGENT_EXPIRY)], ids=["old", "young"])
@@ -521,35 +521,35 @@ def test_renewed_certificate_is_read_once_the_connection_is_old(
     monkeypatch.setattr(Ages, "find", lambda *_: age)
     replace_file(files.ca, ca.cert_pem.bytes())
     side = server_side(ca, not_after=AGENT_EXPIRY)
-    with RecordedAgent(SERVER, side) as agent, transport(agent.address, Tls(ca_file=files.ca)) as wire:
-        wire.get(SELF.path, PATIENCE)
+    with RecordedAgent(SERVER, side) as agent, transport(agent.address, Tls(ca_file=files.ca)) as sender:
+        sender.get(SELF.path, PATIENCE)
         ca.issue_cert(LOOPBACK, not_after=CLIENT_EXPIRY).configure_cert(side)
-        wire.get(SELF.path, PATIENCE)
+        sender.get(SELF.path, PATIENCE)
 
-        assert wire.certificates.peer[0].expires == expiry.timestamp()
+        assert sender.certificates.peer[0].expires == expiry.timestamp()
 
 
 def test_unchanged_chain_is_read_only_once_for_each_ca_file(files):
     ca = ca_until(2040)
     replace_file(files.ca, ca.cert_pem.bytes())
-    with TlsAgent(server_side(ca)) as agent, transport(agent.address, Tls(ca_file=files.ca)) as wire:
-        wire.get(SELF.path, PATIENCE)
-        assert work(lambda: wire.get(SELF.path, PATIENCE), "nomad_exporter.base.certificates") == 0
+    with TlsAgent(server_side(ca)) as agent, transport(agent.address, Tls(ca_file=files.ca)) as sender:
+        sender.get(SELF.path, PATIENCE)
+        assert work(lambda: sender.get(SELF.path, PATIENCE), "nomad_exporter.base.certificates") == 0
 
         replace_file(files.ca, ca.cert_pem.bytes() + ca_until(2050, key_of=ca).cert_pem.bytes())
-        assert work(lambda: wire.get(SELF.path, PATIENCE), "nomad_exporter.base.certificates") > 0
-        assert years_of(wire.certificates.peer)[-1] == 2050
+        assert work(lambda: sender.get(SELF.path, PATIENCE), "nomad_exporter.base.certificates") > 0
+        assert years_of(sender.certificates.peer)[-1] == 2050
 
 
 def test_incomplete_new_pair_keeps_the_expiry_of_the_old_pair(files: Files, ca: trustme.CA) -> None:
     replace_file(files.ca, ca.cert_pem.bytes())
     files.replace_pair(ca.issue_cert("cli.global.nomad", not_after=CLIENT_EXPIRY))
-    with TlsAgent(server_side(ca)) as agent, transport(agent.address, files.tls) as wire:
-        wire.get(SELF.path, PATIENCE)
+    with TlsAgent(server_side(ca)) as agent, transport(agent.address, files.tls) as sender:
+        sender.get(SELF.path, PATIENCE)
         replace_file(files.cert, ca.issue_cert("cli.global.nomad", not_after=AGENT_EXPIRY).cert_chain_pems[0].bytes())
-        wire.get(SELF.path, PATIENCE)
+        sender.get(SELF.path, PATIENCE)
 
-        assert wire.certificates.own_expiry == CLIENT_EXPIRY.timestamp()
+        assert sender.certificates.own_expiry == CLIENT_EXPIRY.timestamp()
 
 
 def test_new_files_keep_the_expiry_of_an_agent_that_is_down(files: Files, ca: trustme.CA) -> None:
@@ -557,10 +557,10 @@ def test_new_files_keep_the_expiry_of_an_agent_that_is_down(files: Files, ca: tr
     files.replace_pair(ca.issue_cert("cli.global.nomad"))
     with ExitStack() as running:
         agent = running.enter_context(TlsAgent(server_side(ca, not_after=AGENT_EXPIRY)))
-        with transport(agent.address, files.tls) as wire:
-            wire.get(SELF.path, PATIENCE)
+        with transport(agent.address, files.tls) as sender:
+            sender.get(SELF.path, PATIENCE)
             running.close()
             files.replace_pair(ca.issue_cert("cli.global.nomad"))
-            wire.get(SELF.path, PATIENCE)
+            sender.get(SELF.path, PATIENCE)
 
-            assert expiries(wire) == (AGENT_EXPIRY.timestamp(), None)
+            assert expiries(sender) == (AGENT_EXPIRY.timestamp(), None)

@@ -32,7 +32,7 @@ from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.output.reports.report import Report, to_dict
 from nomad_exporter.web.self_metrics import SelfMetrics
 from tests.support import fleets
-from tests.support.answers import FakeWire
+from tests.support.answers import FakeTransport
 from tests.support.event_kinds import event_names
 from tests.support.markdown import links, prose
 from tests.support.pages import page_of
@@ -247,8 +247,8 @@ def test_value_arrives_on_the_page() -> None:
     agent = Agent("s1", Address("http", "10.0.0.1", 4646))
     store = Store([agent], render_agent)
     [raft] = blocks("docs/development/architecture.md", "json")
-    wire = FakeWire({SELF.path: Reply(200, f'{{"stats": {{"nomad": {{}}, {raft}}}}}'.encode())})
-    store.record(agent, poll(SELF, wire, lambda: at, 1.0))
+    transport = FakeTransport({SELF.path: Reply(200, f'{{"stats": {{"nomad": {{}}, {raft}}}}}'.encode())})
+    store.record(agent, poll(SELF, transport, lambda: at, 1.0))
     lines = lines_of(page_of(store.entries(), at, 45.0, Format.TEXT))
 
     assert re.findall(r"```\n(nomad_agent.*?)\n```", ARCHITECTURE)[0] in lines

@@ -6,7 +6,7 @@ import pytest
 
 from nomad_exporter.agents.poller import poll
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from tests.support.pages import NOW, TIMEOUT, RecordedWire, failed, get, handle, site_of, store_of
+from tests.support.pages import NOW, TIMEOUT, ReplayingTransport, app_state_of, failed, get, handle, store_of
 from tests.support.queries import PAGE
 from tests.support.recordings import situation
 
@@ -24,12 +24,12 @@ def samples():
     recordings = {name: situation(f"2.0.5/{path}") for name, path in RECORDINGS.items()}
     lines = []
     for name, recording in recordings.items():
-        readings = [poll(source, RecordedWire(recording), lambda: NOW, TIMEOUT) for source in (HEALTH, SELF)]
+        readings = [poll(source, ReplayingTransport(recording), lambda: NOW, TIMEOUT) for source in (HEALTH, SELF)]
         if name == "dead":
             readings += [failed(HEALTH), failed(SELF)] * 3
         # The recordings are from different moments, so each gets its own exporter.
         store = store_of(*readings, name=name)
-        lines += handle(site_of(store), get("/metrics"), NOW).body.decode().splitlines()
+        lines += handle(app_state_of(store), get("/metrics"), NOW).body.decode().splitlines()
     return dict(line.rsplit(" ", 1) for line in lines if line.startswith("nomad_agent_"))
 
 

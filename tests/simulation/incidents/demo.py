@@ -105,7 +105,7 @@ class SimulatedDemo:
 
     def record(self) -> Record:
         """Return the exporter's record of problems."""
-        return self._exporter.site.record(self._loop.clock())
+        return self._exporter.app_state.record(self._loop.clock())
 
     def check(self, question: str) -> Findings:
         """Return what the command ``check`` finds with the exporter's configuration. No time passes."""

@@ -15,7 +15,7 @@ from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.web.health import bridge
 from nomad_exporter.web.selection import select_agent
-from tests.support.pages import NOW, failed, fleet, get, handle, health, recorded, site_of, store_of
+from tests.support.pages import NOW, app_state_of, failed, fleet, get, handle, health, recorded, store_of
 
 THRESHOLDS = Thresholds(health_interval=5.0)
 
@@ -40,7 +40,7 @@ HALF_UNHEALTHY = health(Health(plain=HealthAnswer(500, UNHEALTHY_CLIENT), stale=
 
 def respond(*readings: Reading[Any], target: str = "/health", after: float = 0.0) -> Response:
     """Return the response to ``target``, ``after`` seconds after the ``readings`` of the only agent."""
-    return bridge(site_of(store_of(*readings), THRESHOLDS), get(target), NOW + after)
+    return bridge(app_state_of(store_of(*readings), THRESHOLDS), get(target), NOW + after)
 
 
 def error_body(message: str) -> bytes:
@@ -241,11 +241,11 @@ def test_stale_and_type_can_be_combined() -> None:
 
 
 def test_no_name_with_several_agents_is_400() -> None:
-    site = site_of(fleet("a1", "a2"))
+    app_state = app_state_of(fleet("a1", "a2"))
     with pytest.raises(HTTPError) as raised:
-        select_agent(site, get("/health"), NOW)
+        select_agent(app_state, get("/health"), NOW)
 
-    response = bridge(site, get("/health"), NOW)
+    response = bridge(app_state, get("/health"), NOW)
 
     assert (response.status_code, response.body) == (400, error_body(raised.value.detail))
 
@@ -253,10 +253,10 @@ def test_no_name_with_several_agents_is_400() -> None:
 def test_named_agent_is_selected() -> None:
     store = fleet("a1", "a2")
     store.record(store.entries()[1].snapshot.agent, CLIENT)
-    site = site_of(store, THRESHOLDS)
+    app_state = app_state_of(store, THRESHOLDS)
 
-    assert bridge(site, get("/health?agent=a1"), NOW).status_code == 503
-    assert bridge(site, get("/health?agent=a2"), NOW).status_code == 200
+    assert bridge(app_state, get("/health?agent=a1"), NOW).status_code == 503
+    assert bridge(app_state, get("/health?agent=a2"), NOW).status_code == 200
 
 
 def test_unknown_agent_is_404() -> None:
@@ -296,9 +296,9 @@ def test_response_has_the_age_of_the_last_poll(readings: list[Reading[Any]], aft
 
 @pytest.mark.parametrize("path", ["/health", "/v1/agent/health"])
 def test_head_is_handled_like_get_on_both_paths(path: str) -> None:
-    site = site_of(store_of(UNRESPONSIVE_LEADER), THRESHOLDS)
+    app_state = app_state_of(store_of(UNRESPONSIVE_LEADER), THRESHOLDS)
 
-    by_get, by_head = (handle(site, Request(method, path), NOW) for method in ("GET", "HEAD"))
+    by_get, by_head = (handle(app_state, Request(method, path), NOW) for method in ("GET", "HEAD"))
 
     assert by_get.status_code == 500
     assert by_head == by_get

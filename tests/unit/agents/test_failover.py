@@ -2,7 +2,7 @@
 
 import pytest
 
-from nomad_exporter.agents.failover import FAILOVER_SECONDS, patience_of
+from nomad_exporter.agents.failover import FAILOVER_SECONDS, heartbeat_timeouts_of
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.nomad.models import AgentSelf, Role
@@ -60,11 +60,11 @@ def test_only_a_leader_that_has_worked_for_longer_than_the_failover_counts(answe
 def test_longest_wait_of_any_server_counts(settings, expected):
     servers = [AgentSelf(frozenset({Role.SERVER}), **each) for each in settings]
 
-    assert patience_of(servers).seconds_to_notice == expected
+    assert heartbeat_timeouts_of(servers).seconds_to_notice == expected
 
 
 @pytest.mark.parametrize(("grace", "client_ttl", "expected"), [(0, 15, 360), (0, 200, 460), (240, 100, 500)])
 def test_grace_is_added_to_the_long_ttl_of_a_large_fleet(grace, client_ttl, expected):
-    patience = patience_of([AgentSelf(frozenset({Role.SERVER}), heartbeat_grace=grace)])
+    timeouts = heartbeat_timeouts_of([AgentSelf(frozenset({Role.SERVER}), heartbeat_grace=grace)])
 
-    assert patience.after_death(client_ttl) == expected
+    assert timeouts.after_death(client_ttl) == expected

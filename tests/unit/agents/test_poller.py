@@ -27,7 +27,17 @@ from nomad_exporter.nomad.token_validity import PATH as TOKEN_PATH
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.output.events.event import Event
 from nomad_exporter.schedule.timetable import PollOutcome
-from tests.support.answers import AGENT, HEALTHY, REFUSED, START, FakeClock, FakeWire, health, recorded, self_answer
+from tests.support.answers import (
+    AGENT,
+    HEALTHY,
+    REFUSED,
+    START,
+    FakeClock,
+    FakeTransport,
+    health,
+    recorded,
+    self_answer,
+)
 from tests.support.pages import failed, poll_wanted
 
 SECONDS = 4.0
@@ -36,19 +46,19 @@ COMPLETED, HUNG = PollOutcome.COMPLETED, PollOutcome.HUNG
 
 
 class Harness:
-    """A poller of one agent, its fake wire, and the changes that the poller reported."""
+    """A poller of one agent, its fake transport, and the changes that the poller reported."""
 
     def __init__(
         self, replies: Replies, configured: Agent = AGENT, *, autopilot: bool = False, takes: float = 0.0
     ) -> None:
         clock = FakeClock()
-        self.wire = FakeWire(replies, clock, takes)
+        self.transport = FakeTransport(replies, clock, takes)
         self.store: Store[None] = Store([configured], lambda *_: None)
         self.changes: list[Event] = []
         self.follow_ups: list[str] = []
         self.poller = Poller(
             store=self.store,
-            find_wire={AGENT: self.wire, configured: self.wire}.get,
+            find_transport={AGENT: self.transport, configured: self.transport}.get,
             tokens=Tokens(clock),
             clock=clock,
             seconds=SECONDS,
@@ -132,7 +142,7 @@ def test_poll_polls_one_source(source: Source[Any], paths: list[str]) -> None:
     harness = Harness(SERVER)
     harness.poller.poll(AGENT, source)
 
-    assert harness.wire.paths == paths
+    assert harness.transport.paths == paths
     assert harness.snapshot[source].answer
 
 
@@ -140,7 +150,7 @@ def test_server_is_polled_for_self_and_members() -> None:
     harness = Harness(SERVER)
     poll_wanted(harness.poller, AGENT, [SELF, MEMBERS])
 
-    assert harness.wire.requests == [(SELF.path, SECONDS), (MEMBERS.path, SECONDS)]
+    assert harness.transport.requests == [(SELF.path, SECONDS), (MEMBERS.path, SECONDS)]
 
 
 def test_client_is_not_polled_for_members() -> None:
@@ -148,7 +158,7 @@ def test_client_is_not_polled_for_members() -> None:
     poll_wanted(harness.poller, AGENT)
     poll_wanted(harness.poller, AGENT)
 
-    assert MEMBERS.path not in harness.wire.paths
+    assert MEMBERS.path not in harness.transport.paths
 
 
 @pytest.mark.parametrize(
@@ -197,14 +207,14 @@ def test_agent_of_unknown_role_is_not_polled_for_members() -> None:
     harness = Harness({**SERVER, SELF.path: REFUSED})
     poll_wanted(harness.poller, AGENT, [SELF, MEMBERS])
 
-    assert harness.wire.paths == [SELF.path]
+    assert harness.transport.paths == [SELF.path]
 
 
 def test_members_are_polled_if_health_proves_a_server() -> None:
     harness = Harness({**SERVER, SELF.path: REFUSED})
     poll_wanted(harness.poller, AGENT)
 
-    assert harness.wire.paths[-2:] == [SELF.path, MEMBERS.path]
+    assert harness.transport.paths[-2:] == [SELF.path, MEMBERS.path]
     assert harness.snapshot[MEMBERS].answer
 
 
@@ -213,7 +223,7 @@ def test_server_that_reaches_leader_is_polled_for_autopilot(replies: Replies) ->
     harness = Harness(replies, autopilot=True)
     poll_wanted(harness.poller, AGENT)
 
-    assert harness.wire.paths[2:] == [SELF.path, MEMBERS.path, AUTOPILOT.path]
+    assert harness.transport.paths[2:] == [SELF.path, MEMBERS.path, AUTOPILOT.path]
     assert harness.snapshot[AUTOPILOT].answer
 
 
@@ -230,7 +240,7 @@ def test_other_agents_are_not_polled_for_autopilot(replies: Replies, autopilot: 
     harness = Harness(replies, autopilot=autopilot)
     poll_wanted(harness.poller, AGENT)
 
-    assert AUTOPILOT.path not in harness.wire.paths
+    assert AUTOPILOT.path not in harness.transport.paths
 
 
 def test_denied_autopilot_leaves_other_sources_alone() -> None:
@@ -268,12 +278,12 @@ def test_poll_returns_whether_it_hung(source: Source[Any], replies: Replies, out
     assert Harness(replies).poller.poll(AGENT, source) is outcome
 
 
-def test_agent_without_wire_is_not_polled() -> None:
+def test_agent_without_transport_is_not_polled() -> None:
     harness = Harness(SERVER)
     removed = replace(AGENT, name="s2")
 
     assert harness.poller.poll(removed, HEALTH) is COMPLETED
-    assert harness.wire.requests == []
+    assert harness.transport.requests == []
 
 
 def test_poll_is_logged_at_debug_with_duration_and_size(caplog: pytest.LogCaptureFixture) -> None:
@@ -299,7 +309,7 @@ def test_size_of_a_poll_is_that_of_all_its_responses() -> None:
     harness.poller.poll(AGENT, HEALTH)
 
     last = harness.snapshot[HEALTH].last
-    bodies = [recorded("2.0.5/healthy/s1-follower", path).body for path in harness.wire.paths]
+    bodies = [recorded("2.0.5/healthy/s1-follower", path).body for path in harness.transport.paths]
     assert len(bodies) == 2
     assert last
     assert last.size == sum(map(len, bodies))
@@ -334,7 +344,7 @@ def test_removed_agent_is_not_polled_further() -> None:
     harness = Harness(SERVER, configured=replace(AGENT, name="s2"))
     poll_wanted(harness.poller, AGENT, [SELF, MEMBERS])
 
-    assert harness.wire.paths == [SELF.path]
+    assert harness.transport.paths == [SELF.path]
     assert harness.changes == []
 
 
@@ -357,7 +367,7 @@ def test_unnamed_client_is_named_after_its_node_with_one_request() -> None:
     harness.poller.poll(AGENT, SELF)
     harness.poller.poll(AGENT, SELF)
 
-    assert harness.wire.paths == [SELF.path, NODE_PATH, SELF.path]
+    assert harness.transport.paths == [SELF.path, NODE_PATH, SELF.path]
     answer = harness.snapshot[SELF].answer
     assert answer
     assert answer.name == "worker-17"
@@ -369,7 +379,7 @@ def test_failed_request_for_the_name_is_no_failed_poll(reply: Reply | Failure) -
     outcomes = {harness.poller.poll(AGENT, SELF) for _ in range(2)}
 
     assert outcomes == {COMPLETED}
-    assert harness.wire.paths == [SELF.path, NODE_PATH, SELF.path]
+    assert harness.transport.paths == [SELF.path, NODE_PATH, SELF.path]
     assert (harness.snapshot[SELF].polls, harness.snapshot[SELF].failures) == (2, 0)
     assert [change.kind for change in harness.changes] == [AgentChange.AGENT_UP]
 
@@ -443,8 +453,8 @@ def test_follower_that_may_be_catching_up_is_asked_again_soon() -> None:
     assert [is_asked_again(SERVER) for _ in range(3)] == [True, True, False]
 
 
-class ClosingWire(FakeWire):
-    """A wire whose agent closes every idle connection."""
+class ClosingTransport(FakeTransport):
+    """A transport whose agent closes every idle connection."""
 
     def get(self, *arguments: Any, **options: Any) -> Reply | Failure:
         self.closures += 1
@@ -455,14 +465,14 @@ class ClosingWire(FakeWire):
 def test_closed_connection_is_followed_by_self_before_the_health_counts(replies: Replies, polls_of_self: int) -> None:
     harness = Harness(replies, takes=0.25)
     poll_wanted(harness.poller, AGENT)
-    wire = ClosingWire(replies, harness.poller.clock, 0.25)
-    poller = replace(harness.poller, find_wire=lambda _: wire)
+    transport = ClosingTransport(replies, harness.poller.clock, 0.25)
+    poller = replace(harness.poller, find_transport=lambda _: transport)
 
     for _ in range(3):
         poller.poll(AGENT, HEALTH)
         assert ready(harness.snapshot, poller.clock(), Thresholds()).ok
 
-    assert wire.paths.count(SELF.path) == polls_of_self
+    assert transport.paths.count(SELF.path) == polls_of_self
     assert harness.follow_ups == []
 
 
@@ -491,7 +501,7 @@ def harness_with_token(agent: Replies, *, has_acls: bool = True) -> tuple[Harnes
         TOKEN_PATH: Reply(200, json.dumps(description).encode()),
     }
     harness = Harness(replies)
-    harness.wire.token = Secret("usual")
+    harness.transport.token = Secret("usual")
     return harness, replies
 
 
@@ -524,5 +534,5 @@ def test_poll_that_a_pause_of_the_exporter_has_failed_is_repeated(takes: float, 
 
     harness.poller.poll(AGENT, SELF)
 
-    assert len(harness.wire.requests) == requests
+    assert len(harness.transport.requests) == requests
     assert harness.snapshot[SELF].failures == 1

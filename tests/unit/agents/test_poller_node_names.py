@@ -12,7 +12,7 @@ from nomad_exporter.agents.snapshot import NodeName, Reading
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Member, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
-from tests.support.answers import HEALTHY, REFUSED, START, FakeClock, FakeWire, health, self_answer
+from tests.support.answers import HEALTHY, REFUSED, START, FakeClock, FakeTransport, health, self_answer
 
 NODE_ID = "c0ffee00-0000-4000-8000-000000000001"
 OTHER_ID = "c0ffee00-0000-4000-8000-000000000002"
@@ -36,26 +36,26 @@ def named(
     replies: dict[str, Reply | Failure] | None = None,
     at: float = 0.0,
     seconds: float = 4.0,
-) -> tuple[Any, FakeWire]:
-    """Return a reading of ``self``, ``at`` seconds after ``START``, with its node name, and the wire."""
+) -> tuple[Any, FakeTransport]:
+    """Return a reading of ``self``, ``at`` seconds after ``START``, with its node name, and the transport."""
     clock = FakeClock(START + at)
-    wire = FakeWire(NODES if replies is None else replies, clock)
+    transport = FakeTransport(NODES if replies is None else replies, clock)
     reading = Reading(SELF, outcome, START + at, 0.0)
-    return with_node_name(reading, known, wire.get, clock, seconds), wire
+    return with_node_name(reading, known, transport.get, clock, seconds), transport
 
 
 def test_name_is_requested_for_a_client_without_name() -> None:
-    reading, wire = named(client())
+    reading, transport = named(client())
 
     assert reading.outcome.node_name == "worker-17"
     assert reading.node_name == NAMED
-    assert wire.requests == [(f"/v1/node/{NODE_ID}?stale", NAME_SECONDS)]
+    assert transport.requests == [(f"/v1/node/{NODE_ID}?stale", NAME_SECONDS)]
 
 
 def test_known_name_is_not_requested_again() -> None:
-    reading, wire = named(client(), NAMED, at=1e6)
+    reading, transport = named(client(), NAMED, at=1e6)
 
-    assert (reading.outcome.node_name, reading.node_name, wire.requests) == ("worker-17", NAMED, [])
+    assert (reading.outcome.node_name, reading.node_name, transport.requests) == ("worker-17", NAMED, [])
 
 
 def test_name_of_another_node_is_requested() -> None:
@@ -74,9 +74,9 @@ def test_name_of_another_node_is_requested() -> None:
     ],
 )
 def test_no_other_name_is_requested(outcome: Any) -> None:
-    reading, wire = named(outcome)
+    reading, transport = named(outcome)
 
-    assert (reading, wire.requests) == (Reading(SELF, outcome, START, 0.0), [])
+    assert (reading, transport.requests) == (Reading(SELF, outcome, START, 0.0), [])
 
 
 @pytest.mark.parametrize("reply", [REFUSED, Reply(403, b""), Reply(404, b"node not found")])
@@ -89,9 +89,9 @@ def test_failed_request_leaves_the_answer_without_name(reply: Reply | Failure) -
 
 @pytest.mark.parametrize(("at", "requests"), [(0.0, 0), (NAME_RETRY_SECONDS - 1, 0), (NAME_RETRY_SECONDS, 1)])
 def test_failed_request_is_repeated_after_a_minute(at: float, requests: int) -> None:
-    reading, wire = named(client(), UNNAMED, at=at)
+    reading, transport = named(client(), UNNAMED, at=at)
 
-    assert len(wire.requests) == requests
+    assert len(transport.requests) == requests
     assert reading.outcome.node_name == ("worker-17" if requests else "")
 
 
@@ -103,16 +103,16 @@ def test_repeated_failure_starts_another_minute() -> None:
 
 def test_request_has_what_is_left_of_the_timeout() -> None:
     clock = FakeClock(START + 0.25)
-    wire = FakeWire(NODES)
-    with_node_name(Reading(SELF, client(), START, 0.25), None, wire.get, clock, 0.75)
+    transport = FakeTransport(NODES)
+    with_node_name(Reading(SELF, client(), START, 0.25), None, transport.get, clock, 0.75)
 
-    assert [seconds for _, seconds in wire.requests] == [0.5]
+    assert [seconds for _, seconds in transport.requests] == [0.5]
 
 
 def test_request_adds_nothing_to_the_duration_of_the_poll() -> None:
     clock = FakeClock()
-    wire = FakeWire(NODES, clock, takes=0.5)
-    reading = with_node_name(Reading(SELF, client(), START, 0.25), None, wire.get, clock, 4.0)
+    transport = FakeTransport(NODES, clock, takes=0.5)
+    reading = with_node_name(Reading(SELF, client(), START, 0.25), None, transport.get, clock, 4.0)
 
     assert (reading.seconds, reading.ended) == (0.25, START + 0.25)
 
@@ -120,4 +120,4 @@ def test_request_adds_nothing_to_the_duration_of_the_poll() -> None:
 def test_reading_of_health_is_unchanged() -> None:
     reading = Reading(HEALTH, health({Role.CLIENT: HEALTHY}), START, 0.0)
 
-    assert with_node_name(reading, None, FakeWire({}).get, FakeClock(), 4.0) is reading
+    assert with_node_name(reading, None, FakeTransport({}).get, FakeClock(), 4.0) is reading

@@ -13,7 +13,7 @@ from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Autopilot, Members
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Reply, Source
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from tests.support.answers import REFUSED, START, FakeClock, FakeWire, recorded
+from tests.support.answers import REFUSED, START, FakeClock, FakeTransport, recorded
 from tests.support.certificates import yearly
 
 LEADER = "2.0.5/healthy/s2-leader"
@@ -21,11 +21,11 @@ LEADER = "2.0.5/healthy/s2-leader"
 
 def polled(
     source: Source[Any], *replies: tuple[str, Reply | Failure], seconds: float = 4.0, takes: float = 0.25
-) -> tuple[Reading[Any], FakeWire]:
-    """Return the reading of ``source`` and the wire, whose replies take ``takes`` seconds each."""
+) -> tuple[Reading[Any], FakeTransport]:
+    """Return the reading of ``source`` and the transport, whose replies take ``takes`` seconds each."""
     clock = FakeClock()
-    wire = FakeWire(dict(replies), clock, takes)
-    return poll(source, wire, clock, seconds, lateness=0.5), wire
+    transport = FakeTransport(dict(replies), clock, takes)
+    return poll(source, transport, clock, seconds, lateness=0.5), transport
 
 
 @pytest.mark.parametrize(
@@ -37,10 +37,10 @@ def polled(
     ],
 )
 def test_one_request_returns_an_answer(source: Source[Any], path: str, answer_type: type) -> None:
-    reading, wire = polled(source, (path, recorded(LEADER, path)))
+    reading, transport = polled(source, (path, recorded(LEADER, path)))
 
     assert isinstance(reading.outcome, answer_type)
-    assert wire.requests == [(path, 4.0)]
+    assert transport.requests == [(path, 4.0)]
 
 
 @pytest.mark.parametrize(
@@ -52,11 +52,11 @@ def test_one_request_returns_an_answer(source: Source[Any], path: str, answer_ty
         (AUTOPILOT, AUTOPILOT.path),
     ],
 )
-def test_failure_of_the_wire_is_the_outcome(source: Source[Any], path: str) -> None:
-    reading, wire = polled(source, (path, REFUSED))
+def test_failure_of_the_transport_is_the_outcome(source: Source[Any], path: str) -> None:
+    reading, transport = polled(source, (path, REFUSED))
 
     assert reading.outcome == REFUSED
-    assert wire.paths == [path]
+    assert transport.paths == [path]
 
 
 def test_reading_has_start_duration_and_lateness() -> None:
@@ -66,20 +66,20 @@ def test_reading_has_start_duration_and_lateness() -> None:
 
 
 def test_lateness_is_zero_by_default() -> None:
-    assert poll(SELF, FakeWire({SELF.path: REFUSED}), FakeClock(), 4.0).lateness == 0.0
+    assert poll(SELF, FakeTransport({SELF.path: REFUSED}), FakeClock(), 4.0).lateness == 0.0
 
 
 def test_reading_has_certificates_as_of_after_the_poll() -> None:
-    wire = FakeWire({SELF.path: REFUSED})
-    wire.certificates = Certificates(peer=yearly(1.0), own=yearly(2.0))
+    transport = FakeTransport({SELF.path: REFUSED})
+    transport.certificates = Certificates(peer=yearly(1.0), own=yearly(2.0))
 
-    assert poll(SELF, wire, FakeClock(), 4.0).certificates == Certificates(peer=yearly(1.0), own=yearly(2.0))
+    assert poll(SELF, transport, FakeClock(), 4.0).certificates == Certificates(peer=yearly(1.0), own=yearly(2.0))
 
 
 def test_duration_ignores_step_of_wall_clock() -> None:
     clock = FakeClock()
 
-    class SteppingWire:
+    class SteppingTransport:
         certificates = Certificates()
         closures, token = 0, None
 
@@ -96,6 +96,6 @@ def test_duration_ignores_step_of_wall_clock() -> None:
             clock.advance(0.25)
             return REFUSED
 
-    reading = poll(SELF, SteppingWire(), clock, 4.0)
+    reading = poll(SELF, SteppingTransport(), clock, 4.0)
 
     assert reading.seconds == 0.25

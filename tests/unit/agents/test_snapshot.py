@@ -12,7 +12,7 @@ from msgspec import structs
 
 from nomad_exporter.agents.snapshot import REGIONS_PER_HOUR, Reading, Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import RESPONSIVE, UNRESPONSIVE, Failure, FailureReason
 from nomad_exporter.nomad.models import Autopilot, Health, Members, Role

@@ -19,7 +19,7 @@ from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.http_server.systemd import READY
 from nomad_exporter.nomad.client import token_form
 from nomad_exporter.nomad.client.transport import Transport
-from nomad_exporter.web.site import ReloadError
+from nomad_exporter.web.app_state import ReloadError
 from tests.support.answers import AGENT, REFUSED
 from tests.support.recordings import situation
 from tests.support.rendering import own_page
@@ -53,19 +53,19 @@ def failing_exporter(error: Exception) -> Exporter:
 
 
 def metrics(exporter: Exporter) -> str:
-    return own_page(exporter.site.self_metrics)
+    return own_page(exporter.app_state.self_metrics)
 
 
 @pytest.mark.parametrize("error", ERRORS, ids=lambda error: type(error).__name__)
 def test_failed_reload_raises_one_line_and_changes_nothing(error: Exception) -> None:
     exporter = failing_exporter(error)
-    before = exporter.site
+    before = exporter.app_state
 
     with pytest.raises(ReloadError) as raised:
         exporter.reload()
 
     assert str(raised.value) == str(error)
-    assert exporter.site is before
+    assert exporter.app_state is before
     assert "nomad_exporter_config_last_reload_successful 0" in metrics(exporter)
 
 
@@ -82,7 +82,7 @@ def test_failed_reload_by_signal_is_one_log_line(error: Exception, records: list
 def test_reload_that_stops_halfway_is_recorded_as_failed(monkeypatch: pytest.MonkeyPatch) -> None:
     with_jobs = build_config(settings(jobs=True), (AGENT,))
     exporter = Exporter(CONFIG, lambda: with_jobs)
-    monkeypatch.setitem(sys.modules, "nomad_exporter.app.job_subjects", None)  # As after an upgrade without a restart.
+    monkeypatch.setitem(sys.modules, "nomad_exporter.app.jobs", None)  # As after an upgrade without a restart.
 
     with pytest.raises(ImportError):
         exporter.reload()

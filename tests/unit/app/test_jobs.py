@@ -10,8 +10,8 @@ from datetime import UTC, datetime
 import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.app.job_subjects import job_subjects
-from nomad_exporter.app.node_subject import node_subject
+from nomad_exporter.app.jobs import wire_jobs
+from nomad_exporter.app.nodes import wire_nodes
 from nomad_exporter.config.model import build_config
 from nomad_exporter.nodes.judge.all_nodes import judge_nodes
 from nomad_exporter.nodes.read.model import Nodes
@@ -19,7 +19,7 @@ from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import SELF, Reply
-from nomad_exporter.regions.subject import Listing
+from nomad_exporter.regions.lists import Listing
 from tests.support.answers import AGENT
 from tests.support.job_server import JobServer, allocation
 from tests.support.pages import recorded
@@ -104,13 +104,13 @@ def test_only_a_recent_list_of_nodes_can_show_that_a_node_is_gone(age, missing, 
     server.allocations["logs"] = [allocation("failed"), allocation("unknown", node="c2")]
     snapshot = Snapshot(AGENT).after(recorded(SELF, LEADER))
     listed_at = snapshot.last_poll_ended + -age
-    nodes_subject = node_subject(CONFIG)
-    jobs_subject, _ = job_subjects(CONFIG, find_nodes=lambda _: listing)
+    of_nodes = wire_nodes(CONFIG)
+    of_jobs, _ = wire_jobs(CONFIG, find_nodes=lambda _: listing)
     nodes = Nodes(listed=())
     judged = judge_nodes(nodes, None, 0.0)
-    listing = Listing(snapshot.server_region, nodes_subject, nodes, listed_at, listed_at, ANY_SERVER, judged)
+    listing = Listing(snapshot.server_region, of_nodes, nodes, listed_at, listed_at, ANY_SERVER, judged)
 
-    jobs = jobs_subject.read(Session(server.send, lambda: server.now, 10.0), snapshot, None)
+    jobs = of_jobs.read(Session(server.send, lambda: server.now, 10.0), snapshot, None)
 
     [job] = jobs.by_key.values()
     assert (job.missing_nodes, job.groups[0].disconnected) == (missing, disconnected)

@@ -16,7 +16,7 @@ from tests.simulation.history import History
 from tests.simulation.scene import Scene
 from tests.simulation.transport import SimulatedTransport
 from tests.support.answers import AGENT
-from tests.support.pages import RecordedWire
+from tests.support.pages import ReplayingTransport
 from tests.support.recordings import situation
 from tests.support.schedules import PATIENCE, Calls
 from tests.support.scraping import lines_of
@@ -105,7 +105,7 @@ def test_region_without_monitored_servers_is_no_longer_read_or_exported(requests
     assert [path for path in requests if path.startswith(NODE_LIST.path)] == []
 
 
-class ServerWithEndlessList(RecordedWire):
+class ServerWithEndlessList(ReplayingTransport):
     """A healthy server whose list of nodes occupies the thread until ``close``, as decoding a long list does."""
 
     def __init__(self):

@@ -13,7 +13,7 @@ from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.config.load import load_config
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.raw import RawSettings
-from nomad_exporter.web.site import ReloadError
+from nomad_exporter.web.app_state import ReloadError
 from tests.support.sentences import NO_LONGER_SETS
 from tests.support.settings import DEFAULTS
 
@@ -36,12 +36,12 @@ def reload(tmp_path: Path) -> Reload:
     def reload_file(before: Entry, after: Entry) -> str:
         file.write_text(json.dumps(before))
         exporter = Exporter(load(), load)
-        site = exporter.site
+        app_state = exporter.app_state
         file.write_text(json.dumps(after))
         try:
             exporter.reload()
         except ReloadError as error:
-            assert exporter.site is site
+            assert exporter.app_state is app_state
             return str(error).removeprefix(f"{tmp_path}/")
         return ""
 

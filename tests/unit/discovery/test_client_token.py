@@ -390,8 +390,10 @@ def test_reinstalled_client_without_the_token_replaces_its_dead_node(watch):
 def test_check_asks_clients_without_the_token(watch, monkeypatch, capsys, arguments, code, states):
     watcher = watch(MANAGER).run()
     watcher.cluster.kill("c1")
-    monkeypatch.setattr(Transport, "get", lambda own, *rest, **options: watcher.wire(own.agent).get(*rest, **options))
-    monkeypatch.setattr(Transport, "token", property(lambda own: watcher.wire(own.agent).token))
+    monkeypatch.setattr(
+        Transport, "get", lambda own, *rest, **options: watcher.transport(own.agent).get(*rest, **options)
+    )
+    monkeypatch.setattr(Transport, "token", property(lambda own: watcher.transport(own.agent).token))
     monkeypatch.setenv("NOMAD_TOKEN", MANAGER.reveal())
     flags = [f"--nomad.address=http://{SEED}:4646", "--nomad.discover", "--nomad.discover-allow=127.0.1.0/24"]
 

@@ -110,8 +110,8 @@ def test_problem_ends_when_the_machine_has_a_new_id():
 def test_machine_that_answers_at_its_old_and_its_new_address_is_no_clone():
     watcher = Watcher().run()
     watcher.join("c1", SECOND, id=NODE_ID)
-    wire = watcher.wire
-    watcher.wire = lambda agent: wire(seed(SECOND).agent if agent.address.host == FIRST else agent)
+    transport = watcher.transport
+    watcher.transport = lambda agent: transport(seed(SECOND).agent if agent.address.host == FIRST else agent)
 
     assert watcher.run(2).faults() == []
 

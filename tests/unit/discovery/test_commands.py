@@ -45,7 +45,7 @@ def watcher(monkeypatch):
     watcher = Watcher().run()
     monkeypatch.setattr(
         "nomad_exporter.nomad.client.transport.Transport.get",
-        lambda own, *rest, **options: watcher.wire(own.agent).get(*rest, **options),
+        lambda own, *rest, **options: watcher.transport(own.agent).get(*rest, **options),
     )
     return watcher
 
@@ -222,9 +222,9 @@ def test_exporter_follows_the_cluster_and_reads_its_file_only_at_a_reload(load, 
         try:
             eventually(lambda: records)
             watcher.tamper = lambda _, reply: reply
-            eventually_equal(lambda: handle(exporter.site, get("/sd"), NOW).body.count(b"targets"), 5)
+            eventually_equal(lambda: handle(exporter.app_state, get("/sd"), NOW).body.count(b"targets"), 5)
             exporter.reload()
-            assert [entry.snapshot.is_polled for entry in exporter.site.store.entries()] == [True] * 3
+            assert [entry.snapshot.is_polled for entry in exporter.app_state.store.entries()] == [True] * 3
         finally:
             exporter.stop()
 
@@ -330,9 +330,9 @@ def test_check_names_the_way_out_of_too_many_nodes_and_reads_them_once(watcher, 
 )
 def test_ignored_discovery_is_a_problem_at_once(load, watcher, flag, key, status):
     config = load(flag, file=f"{key}: [{{name: c1, address: 'http://127.0.1.101:4646'}}]")
-    site = replace(watcher.site, ignored_discovery=config.ignored_discovery)
+    app_state = replace(watcher.app_state, ignored_discovery=config.ignored_discovery)
 
-    assert handle(site, get("/health/problems"), watcher.now()).status_code == status
+    assert handle(app_state, get("/health/problems"), watcher.now()).status_code == status
 
 
 @pytest.mark.ci
@@ -351,7 +351,7 @@ def test_check_does_not_trust_an_agent_that_rejects_the_token_at_a_dead_voters_a
     def get(own, path, *rest, **options):
         if own.agent.address.host == "127.0.1.3" and path.startswith("/v1/agent/self"):
             return Reply(403, b"Permission denied")
-        return watcher.wire(own.agent).get(path, *rest, **options)
+        return watcher.transport(own.agent).get(path, *rest, **options)
 
     for name in ("s2.global", "s3.global"):
         watcher.cluster.kill(name)

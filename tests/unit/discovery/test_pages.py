@@ -14,7 +14,7 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.nomad.agent import Address, Agent, Proxy
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
 from tests.support.discovery import Watcher, seed
-from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of
+from tests.support.pages import NOW, app_state_of, failed, fleet, get, handle, recorded
 from tests.support.scraping import lines_of
 
 PATHS = [
@@ -41,23 +41,23 @@ def test_empty_fleet_is_never_healthy(asked):
 
 @pytest.mark.parametrize("question", ["live", "ready", "quorum"])
 def test_store_without_agents_gives_no_yes(question):
-    assert handle(site_of(fleet()), get(f"/health/{question}"), NOW).status_code == 503
+    assert handle(app_state_of(fleet()), get(f"/health/{question}"), NOW).status_code == 503
 
 
 @pytest.mark.parametrize("names", [[], ["s1"]], ids=["nothing found", "one agent"])
 @pytest.mark.parametrize("path", ["/health/live", "/health/ready", "/health/live?agent="])
 def test_probe_must_select_before_a_second_agent_is_discovered(names, path):
-    site = replace(site_of(fleet(*names)), discoveries=[Watcher(seed("127.0.1.9")).run().shown])
+    app_state = replace(app_state_of(fleet(*names)), discoveries=[Watcher(seed("127.0.1.9")).run().shown])
 
-    assert handle(site, get(path), NOW).status_code == 400
+    assert handle(app_state, get(path), NOW).status_code == 400
 
 
 @pytest.mark.parametrize("accept", ["text/html", "text/plain"])
 def test_status_page_of_the_only_discovered_agent_shows_no_probe_without_its_name(accept):
-    site = replace(site_of(fleet("s1")), discoveries=[Watcher(seed("127.0.1.9")).run().shown])
+    app_state = replace(app_state_of(fleet("s1")), discoveries=[Watcher(seed("127.0.1.9")).run().shown])
 
-    page = handle(site, get("/?agent=s1", accept=accept), NOW).body.decode()
-    page += handle(site, get("/", accept=accept), NOW).body.decode()
+    page = handle(app_state, get("/?agent=s1", accept=accept), NOW).body.decode()
+    page += handle(app_state, get("/", accept=accept), NOW).body.decode()
 
     assert set(re.findall(r"health/(?:live|ready)[?=\w]*", page)) == {"health/live?agent=s1", "health/ready?agent=s1"}
 
@@ -80,7 +80,7 @@ def test_name_is_unknown_only_if_discovery_would_have_found_it():
 @pytest.mark.ci
 def test_missing_cluster_is_not_answered_for_by_another():
     found, missing = Watcher(seed(cluster="lab")).run(2), Watcher(seed("127.0.1.9", cluster="prod")).run()
-    site = replace(site_of(found.store), discoveries=[found.shown, missing.shown])
+    app_state = replace(app_state_of(found.store), discoveries=[found.shown, missing.shown])
     statuses = {
         "/health/live?cluster=prod": 503,
         "/health/ready?cluster=lab": 200,
@@ -93,7 +93,7 @@ def test_missing_cluster_is_not_answered_for_by_another():
         ),
     }
 
-    assert {path: handle(site, get(path), found.now()).status_code for path in statuses} == statuses
+    assert {path: handle(app_state, get(path), found.now()).status_code for path in statuses} == statuses
 
 
 def test_targets_are_selected_by_role():
@@ -127,7 +127,7 @@ def ask(path, agent, *readings):
     store = Store([agent], render_agent)
     for reading in readings:
         store.record(agent, reading)
-    return handle(site_of(store), get(path), NOW)
+    return handle(app_state_of(store), get(path), NOW)
 
 
 def test_listed_agent_is_a_target_once_it_was_polled_even_in_vain():
@@ -160,7 +160,7 @@ def test_restarted_server_without_leader_and_nodes_deletes_no_target():
 def test_probes_beside_a_server_are_about_this_server():
     watcher = Watcher().run()
     watcher.cluster.kill("s3.global")
-    site = replace(site_of(watcher.run(2).store), own_agent="s2")
+    app_state = replace(app_state_of(watcher.run(2).store), own_agent="s2")
     statuses = {
         "/health": 200,
         "/health/live": 200,
@@ -169,7 +169,7 @@ def test_probes_beside_a_server_are_about_this_server():
         "/health/quorum": 503,
     }
 
-    assert {path: handle(site, get(path), watcher.now()).status_code for path in statuses} == statuses
+    assert {path: handle(app_state, get(path), watcher.now()).status_code for path in statuses} == statuses
 
 
 @pytest.mark.ci
@@ -185,4 +185,4 @@ def test_exporter_is_ready_only_after_polls_of_the_first_discovered_agents():
     store = fleet()
     store.replace([REMOTE])
 
-    assert handle(site_of(store), get("/-/ready"), NOW).status_code == 503
+    assert handle(app_state_of(store), get("/-/ready"), NOW).status_code == 503

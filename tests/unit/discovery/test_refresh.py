@@ -316,12 +316,12 @@ def test_seed_that_hangs_leaves_time_for_the_next():
 
     def hang(path, seconds, body_limit, *, accepts_gzip=False, with_jobs_token=False):
         if path == "/v1/agent/self":
-            return watcher.wire(seed().agent).get(path, seconds, body_limit)
+            return watcher.transport(seed().agent).get(path, seconds, body_limit)
         pass_time(watcher.cluster, seconds)
         return Failure(FailureReason.TIMEOUT, "")
 
     def connect(agent):
-        return nullcontext(SimpleNamespace(get=hang) if agent == seed().agent else watcher.wire(agent))
+        return nullcontext(SimpleNamespace(get=hang) if agent == seed().agent else watcher.transport(agent))
 
     context = RoundContext(connect=connect, clock=watcher.now, timeout=4.0, deadline=watcher.now() + 2.0)
     assert refresh(watcher.discovery, context).is_current
@@ -336,8 +336,8 @@ def test_listed_agent_replaces_the_discovered_one(name, host):
 
 def test_listed_agent_is_recognised_by_its_id():
     watcher = Watcher(listed=[Agent("mine", Address("unix", path="/api.sock"))])
-    wire = watcher.wire
-    watcher.wire = lambda agent: wire(seed("127.0.1.101").agent if agent.name == "mine" else agent)
+    transport = watcher.transport
+    watcher.transport = lambda agent: transport(seed("127.0.1.101").agent if agent.name == "mine" else agent)
 
     assert watcher.run().names == "mine s1 s2 s3 c2"
 
@@ -345,8 +345,8 @@ def test_listed_agent_is_recognised_by_its_id():
 @pytest.mark.parametrize("host", ["127.0.1.101", "127.0.1.3"], ids=["client", "server"])
 def test_other_agent_at_the_address_of_a_server_gives_no_yes(host):
     watcher = Watcher()
-    wire = watcher.wire
-    watcher.wire = lambda agent: wire(seed(host).agent if agent.name == "s2" else agent)
+    transport = watcher.transport
+    watcher.transport = lambda agent: transport(seed(host).agent if agent.name == "s2" else agent)
 
     for question in ("quorum", "ready"):
         assert b"several_agents" in watcher.run().get(f"/health/{question}?agent=s2").body
@@ -369,7 +369,7 @@ def test_servers_at_an_unknown_port_are_not_taken_for_dead():
 
 def test_client_that_was_never_reached_is_not_to_be_restarted():
     watcher = Watcher()
-    wire = watcher.wire
-    watcher.wire = lambda agent: wire(seed("127.0.9.9").agent if agent.name == "c1" else agent)
+    transport = watcher.transport
+    watcher.transport = lambda agent: transport(seed("127.0.9.9").agent if agent.name == "c1" else agent)
 
     assert b"do not restart it. Check addresses.http" in watcher.run().get("/health/ready?agent=c1").body

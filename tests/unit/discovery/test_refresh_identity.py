@@ -39,16 +39,16 @@ def lines(watcher, name):
 def redirect(watcher, host, target, port=4646):
     """Let the requests for a host reach the agent at ``target``, which may be a watcher of another cluster."""
     other, target_host = target if isinstance(target, tuple) else (watcher, target)
-    own_wire = Watcher.wire.__get__(watcher)
-    other_wire = Watcher.wire.__get__(other)
+    own_transport = Watcher.transport.__get__(watcher)
+    other_transport = Watcher.transport.__get__(other)
     there = Agent("there", Address("http", target_host, port))
 
-    def wire(agent):
+    def transport(agent):
         if agent.address.host == host:
-            return other_wire(replace(there, credentials=agent.credentials))
-        return own_wire(agent)
+            return other_transport(replace(there, credentials=agent.credentials))
+        return own_transport(agent)
 
-    watcher.wire = wire
+    watcher.transport = transport
 
 
 def other_cluster(**setup):
@@ -179,7 +179,7 @@ def test_dead_voter_stays_when_no_gossip_has_it():
 @pytest.mark.parametrize("host", ["127.0.1.1", "127.0.1.101"], ids=["server", "client"])
 def test_voters_are_found_at_the_start_although_gossip_lacks_them(host):
     watcher = Watcher(seed(host))
-    only_s1 = json.loads(watcher.wire(seed().agent).get("/v1/agent/members", 1, 1 << 20).body)["Members"][:1]
+    only_s1 = json.loads(watcher.transport(seed().agent).get("/v1/agent/members", 1, 1 << 20).body)["Members"][:1]
     gossip = Reply(200, json.dumps({"Members": only_s1}).encode())
     watcher.tamper = lambda path, reply: gossip if path == "/v1/agent/members" else reply
 
@@ -284,7 +284,7 @@ def test_answers_of_another_node_are_not_those_of_the_client():
     assert b"127.0.1.101" not in watcher.get("/sd").body
     assert [line for line in lines(watcher, "nomad_agent_info") if 'member="c2"' in line and '"c1"' in line] == []
 
-    del watcher.wire
+    del watcher.transport
     assert status(watcher.run(), "/health/ready?agent=c1") == 200
 
 
@@ -390,8 +390,8 @@ def test_listed_servers_are_asked_at_their_listed_address():
     watcher.cluster.kill("s1.global")
     watcher.join("c1", "127.0.1.101")
     addresses = []
-    wire = watcher.wire
-    watcher.wire = lambda agent: addresses.append(agent.address.host_port) or wire(agent)
+    transport = watcher.transport
+    watcher.transport = lambda agent: addresses.append(agent.address.host_port) or transport(agent)
 
     assert "c1" in watcher.run(2).agents
     assert not {"127.0.1.2:4646", "127.0.1.3:4646"} & set(addresses)

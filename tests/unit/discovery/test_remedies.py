@@ -18,7 +18,7 @@ from tests.support.clusters import calm_cluster, elected_cluster, server_setups
 from tests.support.discovery import Watcher, seed
 from tests.support.fleets import AT, THRESHOLDS, after_poll, client
 from tests.support.html_pages import text_of
-from tests.support.pages import get, handle, site_of
+from tests.support.pages import app_state_of, get, handle
 
 CLIENT_HOST = "127.0.1.101"
 BLOCKED = Failure(FailureReason.TIMEOUT, "blocked")
@@ -28,15 +28,15 @@ OLD = next(version for version in VERSIONS.values() if not version.pages)
 
 def block(watcher, reason=FailureReason.TIMEOUT):
     """Let every request of the exporter to the first client fail. The client still reaches its servers."""
-    wire = watcher.wire
+    transport = watcher.transport
 
-    def blocking_wire(agent):
-        result = wire(agent)
+    def blocking_transport(agent):
+        result = transport(agent)
         if agent.address.host == CLIENT_HOST:
             result.get = lambda *_, **__: Failure(reason, "blocked")
         return result
 
-    watcher.wire = blocking_wire
+    watcher.transport = blocking_transport
     return watcher
 
 
@@ -137,9 +137,9 @@ def test_remedy_for_refused_servers_is_that_of_the_refusal(path):
 @pytest.mark.parametrize("path", ["/health/quorum?agent=s1", "/health/quorum", "/health/problems", "/"])
 def test_remedy_does_not_ask_for_the_flag_that_is_ignored(path):
     watcher = Watcher(seed(allow=["127.0.1.1/32"])).run(3)
-    site = replace(site_of(watcher.store), ignored_discovery="--nomad.discover")
+    app_state = replace(app_state_of(watcher.store), ignored_discovery="--nomad.discover")
 
-    page = handle(site, get(path), watcher.now()).body.decode()
+    page = handle(app_state, get(path), watcher.now()).body.decode()
 
     assert MONITOR_WHOLE_CLUSTER not in page
     assert "add the seed to --config.file" in page

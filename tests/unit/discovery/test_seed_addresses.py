@@ -49,8 +49,8 @@ class Network(Watcher):
         self.fronts[front] = cycle(hosts)
         return self
 
-    def wire(self, agent):
-        direct = super().wire
+    def transport(self, agent):
+        direct = super().transport
 
         def send(*request, **options):
             host = agent.address.host
@@ -278,7 +278,7 @@ def test_silence_of_the_only_server_that_has_answered_counts_although_it_stays_l
     watcher = Network(seed("127.0.0.1"), hidden=hidden, fronts={"127.0.0.1": [S1]}).run()
     watcher.failure = Failure(reason, "the request has failed")
 
-    [state] = whole_situation(watcher.lead("127.0.0.1").run(2).site, watcher.now()).clusters
+    [state] = whole_situation(watcher.lead("127.0.0.1").run(2).app_state, watcher.now()).clusters
 
     assert watcher.verdict("live", "s1")["ok"]
     assert state.are_servers_silent is is_silent

@@ -24,12 +24,12 @@ class WatcherWithCertificate(Watcher):
         self.certificate_name = certificate_name
         self.names_tried = []
 
-    def wire(self, agent):
+    def transport(self, agent):
         if agent.name == self.discovery.seeds[0].agent.name:
             self.names_tried.append(agent.tls.server_name)
             if agent.tls.server_name != self.certificate_name:
                 return SimpleNamespace(get=lambda *_, **__: WRONG_NAME)
-        return super().wire(agent)
+        return super().transport(agent)
 
 
 def test_name_that_worked_is_tried_first():

@@ -46,14 +46,14 @@ def test_password_goes_only_to_the_address_of_the_seed(role):
 
 @pytest.mark.ci
 def test_second_seed_behind_a_proxy_is_polled_with_the_password():
-    def wire(agent):
-        result = Watcher.wire(watcher, agent)
+    def transport(agent):
+        result = Watcher.transport(watcher, agent)
         if agent.address.host == "127.0.1.2" and agent.credentials != PASSWORD:
             result.get = lambda *_, **__: Reply(401, b"")
         return result
 
     watcher = Watcher(seed(credentials=PASSWORD), seed("127.0.1.2", credentials=PASSWORD))
-    watcher.wire = wire
+    watcher.transport = transport
 
     assert [agent.name for agent in watcher.run().discovery.agents if agent.credentials == PASSWORD] == ["s1", "s2"]
 

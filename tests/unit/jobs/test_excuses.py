@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.judge.confirmation import is_confirmed
 from nomad_exporter.jobs.judge.one_job import judge_job
-from nomad_exporter.jobs.judge.patience import is_confirmed
 from nomad_exporter.jobs.read.check_results import GroupChecks, JobChecks, Provider, RegionChecks
 from nomad_exporter.jobs.states import REPAIR
 from tests.support.job_server import START, JobServer, allocation

@@ -8,10 +8,10 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Driver, Node
 from nomad_exporter.nodes.read.source import NODE_LIST
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
-from tests.support.pages import NOW, get, handle, recorded, site_of, store_of
+from tests.support.pages import NOW, app_state_of, get, handle, recorded, store_of
 from tests.support.recordings import read_nodes
 from tests.support.regions import ANY_SERVER, region_store
 from tests.support.scraping import Line, lines_of
@@ -24,7 +24,7 @@ def page_with(nodes: Any) -> str:
     store = store_of(recorded(HEALTH, LEADER), recorded(SELF, LEADER))
     regions = region_store()
     regions.record(RegionKey("default", "global"), Reading(NODES, nodes, NOW, 0.0), ANY_SERVER)
-    return handle(site_of(store, regions=regions), get("/metrics"), NOW + 5).body.decode()
+    return handle(app_state_of(store, regions=regions), get("/metrics"), NOW + 5).body.decode()
 
 
 def lines(page: str, prefix: str) -> list[Line]:

@@ -10,7 +10,7 @@ from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.naming import decode_name, request_name
 from nomad_exporter.nomad.sources import MIB, Reply
-from tests.support.answers import REFUSED, FakeWire
+from tests.support.answers import REFUSED, FakeTransport
 
 NODE_ID = "c0ffee00-0000-4000-8000-000000000001"
 PATH = f"/v1/node/{NODE_ID}?stale"
@@ -18,10 +18,10 @@ NODE = Reply(200, b'{"ID": "c0ffee00-0000-4000-8000-000000000001", "Name": "work
 
 
 def test_name_is_requested_once_and_stale() -> None:
-    wire = FakeWire({PATH: NODE})
+    transport = FakeTransport({PATH: NODE})
 
-    assert request_name(NODE_ID, wire.get, 0.5) == "worker-17"
-    assert wire.requests == [(PATH, 0.5)]
+    assert request_name(NODE_ID, transport.get, 0.5) == "worker-17"
+    assert transport.requests == [(PATH, 0.5)]
 
 
 def test_response_is_limited() -> None:
@@ -40,10 +40,10 @@ def test_response_is_limited() -> None:
     ["", "n1", "../agent/self", f"{NODE_ID}/purge", f"{NODE_ID}?region=east", f"{NODE_ID}\n", NODE_ID.upper()],
 )
 def test_only_a_uuid_becomes_part_of_the_path(node_id: str) -> None:
-    wire = FakeWire({})
+    transport = FakeTransport({})
 
-    assert request_name(node_id, wire.get, 0.5) == ""
-    assert wire.requests == []
+    assert request_name(node_id, transport.get, 0.5) == ""
+    assert transport.requests == []
 
 
 @pytest.mark.parametrize(

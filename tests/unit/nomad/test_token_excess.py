@@ -10,7 +10,7 @@ from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.token_excess import JOBS_PATH, LIST_JOBS, MANAGEMENT, find_write, read_excess, read_rights
 from nomad_exporter.nomad.token_validity import PATH
-from tests.support.answers import REFUSED, FakeClock, FakeWire
+from tests.support.answers import REFUSED, FakeClock, FakeTransport
 
 ROLE = "/v1/acl/role/r1?stale"
 OWN_POLICY = "/v1/acl/policy/own?stale"
@@ -38,7 +38,7 @@ def session_with(replies):
         OWN_POLICY: reply(RulesJSON=OURS),
         POLICY_OF_ROLE: reply(RulesJSON=OURS),
     }
-    return Session(FakeWire(usual | replies).get, FakeClock(), 1.0)
+    return Session(FakeTransport(usual | replies).get, FakeClock(), 1.0)
 
 
 def excess_with(replies):

@@ -18,7 +18,7 @@ from nomad_exporter.nomad.token_validity import (
     request_accessor_id,
     request_validity,
 )
-from tests.support.answers import REFUSED, FakeWire
+from tests.support.answers import REFUSED, FakeTransport
 
 UUID = Secret("4f4a2b50-0000-4000-8000-000000000000")
 DEEPLY_NESTED = b'{"other": ' + b"[" * 60_000
@@ -72,14 +72,14 @@ CREATED = "2026-12-21T00:00:00.123456789Z"
     ids=["with an end", "without", "before Nomad 1.4", "other types", "page", "nested", "no time zone", "not known"],
 )
 def test_servers_know_the_end_of_any_other_token(reply: Reply, seconds: float | None) -> None:
-    validity = request_validity(FakeWire({PATH: reply}).get, 1.0)
+    validity = request_validity(FakeTransport({PATH: reply}).get, 1.0)
 
     assert not isinstance(validity, Failure)
     assert (validity and round(validity.seconds)) == seconds
 
 
 def test_no_response_is_a_failure() -> None:
-    assert request_validity(FakeWire({PATH: REFUSED}).get, 1.0) == REFUSED
+    assert request_validity(FakeTransport({PATH: REFUSED}).get, 1.0) == REFUSED
 
 
 ACCESSOR_ID = "aaaaaaaa-0000-4000-8000-000000000001"
@@ -90,4 +90,4 @@ SECRET_ID = "bbbbbbbb-0000-4000-8000-000000000002"
 def test_accessor_id_is_never_the_secret(sent, expected):
     reply = Reply(200, json.dumps({"CreateTime": CREATED, "AccessorID": sent}).encode())
 
-    assert request_accessor_id(Secret(SECRET_ID), FakeWire({PATH: reply}).get, 1.0) == expected
+    assert request_accessor_id(Secret(SECRET_ID), FakeTransport({PATH: reply}).get, 1.0) == expected

@@ -13,7 +13,7 @@ from nomad_exporter.problems.recorder import MAX_DELAY, START_SECONDS, Recorder
 from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from nomad_exporter.problems.situation.situation import whole_situation
 from tests.support.answers import agent
-from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of
+from tests.support.pages import NOW, app_state_of, failed, fleet, get, handle, recorded
 from tests.support.work import work
 
 SERVERS = {"s1": "s1-follower", "s2": "s2-leader", "s3": "s3-follower"}
@@ -34,9 +34,11 @@ class Recorded:
                 self.store.record(agent(name), reading)
         self.now = NOW + -uptime
         self.state = FleetState()
-        self.recorder = Recorder(lambda: self.site, lambda: self.now, lambda _: None)
+        self.recorder = Recorder(lambda: self.app_state, lambda: self.now, lambda _: None)
         self.now = NOW
-        self.site = replace(site_of(self.store), fleet_state=lambda: self.state, record_of=self.recorder.newest)
+        self.app_state = replace(
+            app_state_of(self.store), fleet_state=lambda: self.state, record_of=self.recorder.newest
+        )
 
     def tick(self):
         snapshots = [entry.snapshot for entry in self.store.entries()]
@@ -48,7 +50,7 @@ class Recorded:
         return self
 
     def text(self, target):
-        return handle(self.site, get(target), self.now).body.decode()
+        return handle(self.app_state, get(target), self.now).body.decode()
 
 
 def fail(*_):
@@ -130,9 +132,9 @@ def test_page_is_not_ok_between_a_failed_poll_and_the_next_step():
 def test_step_finds_the_problems_of_the_whole_fleet():
     recorded = Recorded(clients=20, dead=3).step()
 
-    whole = find_problems(whole_situation(recorded.site, NOW))
+    whole = find_problems(whole_situation(recorded.app_state, NOW))
 
-    assert [each.key for each in recorded.site.record(NOW).problems] == [each.key for each in whole]
+    assert [each.key for each in recorded.app_state.record(NOW).problems] == [each.key for each in whole]
     assert sum(problem.kind.label == "client_silent" for problem in whole) == 3
 
 
@@ -152,6 +154,6 @@ def test_many_problems_make_the_steps_rarer():
     recorded = Recorded(clients=200, dead=200).step()
 
     recorded.now += 3
-    assert recorded.step().site.record(recorded.now).at == NOW
+    assert recorded.step().app_state.record(recorded.now).at == NOW
     recorded.now += 2
-    assert recorded.step().site.record(recorded.now).at == NOW + 5
+    assert recorded.step().app_state.record(recorded.now).at == NOW + 5

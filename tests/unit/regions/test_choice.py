@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.regions.choice import servers_to_ask
 from tests.support.fleets import after_poll, cluster, dead, leaderless, raft, self_answer

@@ -10,8 +10,8 @@ from nomad_exporter.nodes.metrics import NODE_METRICS
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.regions.lists import Listing
 from nomad_exporter.regions.metrics import render_listing
-from nomad_exporter.regions.subject import Listing
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, region_store
 from tests.support.scraping import parse_page
@@ -24,16 +24,18 @@ def node(number, status="ready"):
 
 
 @cache
-def subject_with(items_per_hour):
-    (subject,) = region_store(metrics=replace(NODE_METRICS, items_per_hour=items_per_hour)).subjects
-    return subject
+def region_list_with(items_per_hour):
+    (region_list,) = region_store(metrics=replace(NODE_METRICS, items_per_hour=items_per_hour)).region_lists
+    return region_list
 
 
 def listing(*nodes, seconds=0.0, items_per_hour=100):
-    subject = subject_with(items_per_hour)
+    region_list = region_list_with(items_per_hour)
     answer = Nodes(nodes)
     judgement = judge_nodes(answer, None, NOW.wall)
-    return Listing(RegionKey("default", "global"), subject, answer, NOW + seconds, NOW + seconds, ANY_SERVER, judgement)
+    return Listing(
+        RegionKey("default", "global"), region_list, answer, NOW + seconds, NOW + seconds, ANY_SERVER, judgement
+    )
 
 
 def chunks_by_node(rendered):

@@ -20,18 +20,18 @@ from nomad_exporter.nodes.metrics import NODE_METRICS
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nodes.read.source import NODE_LIST
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import Address, Agent, RegionKey, Registration
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF, Reply, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.regions.subject import AskedServer
+from nomad_exporter.regions.lists import AskedServer
 from nomad_exporter.schedule.timetable import PollOutcome
 from nomad_sim.api.routes import NomadApi
 from tests.support.clusters import bring_to_rest, calm_cluster, followers, pass_time, with_fewer_messages
 from tests.support.model_poller import ModelTransport
-from tests.support.pages import get, handle, poll_wanted, site_of
+from tests.support.pages import app_state_of, get, handle, poll_wanted
 from tests.support.regions import read_regions, region_reader
 from tests.support.scraping import lines_of
 
@@ -45,8 +45,8 @@ DENIED = Reply(403, b"Permission denied")
 TIMED_OUT = Failure(FailureReason.TIMEOUT, "no complete response")
 
 
-class CountingWire(ModelTransport):
-    """A wire to a simulated agent that counts the requests for nodes, and applies the monitor's faults to them."""
+class CountingTransport(ModelTransport):
+    """A transport to a simulated agent that counts the requests for nodes, and applies the monitor's faults to them."""
 
     def __init__(self, monitor: Monitor, name: str) -> None:
         super().__init__(NomadApi(monitor.cluster), name)
@@ -82,17 +82,17 @@ class Monitor:
         self.during_request: Callable[[], object] = lambda: None
         self._agents = [Agent(name, Address("http", "127.0.0.1", 4646)) for name in self.cluster.world.agents]
         self._store: Store[Rendered] = Store(self._agents, render_agent)
-        wires = {agent: CountingWire(self, agent.name) for agent in self._agents}
+        transports = {agent: CountingTransport(self, agent.name) for agent in self._agents}
         self._poller = Poller(
             store=self._store,
-            find_wire=wires.get,
+            find_transport=transports.get,
             tokens=Tokens(self.now),
             clock=self.now,
             seconds=4.0,
             sources=enabled_sources(autopilot=False),
             on_report=lambda *_: None,
         )
-        self.reader = region_reader(self._store, wires.get, self.now, interval=15.0, timeout=4.0, max_age=MAX_AGE)
+        self.reader = region_reader(self._store, transports.get, self.now, interval=15.0, timeout=4.0, max_age=MAX_AGE)
 
     def now(self) -> Instant:
         return Instant(self.cluster.world.now, self.cluster.world.now)
@@ -108,13 +108,15 @@ class Monitor:
     def snapshot(self, name: str) -> Snapshot:
         return self._store.get(name).snapshot
 
-    def change_subject(self, **changed: Any) -> None:
-        self.reader.regions.configure([replace(subject, **changed) for subject in self.reader.regions.subjects])
+    def change_region_list(self, **changed: Any) -> None:
+        self.reader.regions.configure(
+            [replace(region_list, **changed) for region_list in self.reader.regions.region_lists]
+        )
 
     def series(self, pattern: str) -> list[str]:
         """Return the samples that match, without the labels of the cluster."""
-        site = site_of(self._store, Thresholds(max_age=MAX_AGE), self.reader.regions)
-        page = handle(site, get("/metrics"), self.now()).body.decode()
+        app_state = app_state_of(self._store, Thresholds(max_age=MAX_AGE), self.reader.regions)
+        page = handle(app_state, get("/metrics"), self.now()).body.decode()
         lines = lines_of(page, nomad_cluster="default", nomad_region="global")
         return [line for line in lines if re.search(pattern, line) and not line.startswith("#")]
 
@@ -279,7 +281,7 @@ def test_failure_of_all_servers_is_shown_for_each_until_one_answers(monitor: Mon
 
 
 def test_without_time_for_a_second_attempt_the_next_read_asks_the_next_server(monitor: Monitor) -> None:
-    monitor.change_subject(interval=5.0)
+    monitor.change_region_list(interval=5.0)
     monitor.faults["s1.global"] = TIMED_OUT
 
     assert read_regions(monitor.reader) == [PollOutcome.COMPLETED]
@@ -341,7 +343,7 @@ def test_list_from_an_address_at_which_another_agent_now_answers_is_discarded(mo
     discovered = replace(listed, is_discovered=True, registration=Registration(Role.SERVER, "", "s1.global"))
     agents = monitor.reader.agents
     agents.replace([discovered, monitor.snapshot("s2.global").agent])
-    reader = replace(monitor.reader, find_wire=lambda agent: CountingWire(monitor, agent.name))
+    reader = replace(monitor.reader, find_transport=lambda agent: CountingTransport(monitor, agent.name))
     other_agent = monitor.snapshot("s2.global")[SELF].answer
     monitor.during_request = lambda: agents.record(discovered, Reading(SELF, other_agent, monitor.now(), 0.0))
     read_regions(reader)
@@ -353,7 +355,7 @@ def test_list_from_an_address_at_which_another_agent_now_answers_is_discarded(mo
 @pytest.mark.ci
 def test_nodes_beyond_the_budget_are_reported_for_the_server_that_was_asked(monitor: Monitor) -> None:
     monitor.reader.regions.keep(())
-    monitor.change_subject(metrics=replace(NODE_METRICS, items_per_hour=2))
+    monitor.change_region_list(metrics=replace(NODE_METRICS, items_per_hour=2))
     monitor.poll_for(INTERVAL)
 
     assert monitor.series("poll_omitted_values") == [
@@ -364,9 +366,9 @@ def test_nodes_beyond_the_budget_are_reported_for_the_server_that_was_asked(moni
 @pytest.mark.ci
 def test_scheduled_poll_reads_as_the_newest_configuration_says(monitor: Monitor) -> None:
     [poll] = monitor.reader.scheduled_polls(REGION)
-    [subject] = monitor.reader.regions.subjects
+    [region_list] = monitor.reader.regions.region_lists
     other_answer = Nodes(())
-    monitor.reader.regions.configure([replace(subject, read=lambda *_: other_answer)])
+    monitor.reader.regions.configure([replace(region_list, read=lambda *_: other_answer)])
 
     poll.action(0.0)
 

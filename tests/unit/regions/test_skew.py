@@ -10,7 +10,7 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.regions.skew import find_skew
-from tests.support.answers import START, FakeClock, FakeWire, agent
+from tests.support.answers import START, FakeClock, FakeTransport, agent
 
 NOW = START + 10
 
@@ -24,7 +24,7 @@ def polled(header, *, takes=0.01, status=200):
     clock = FakeClock()
     reply = Reply(status, b'{"client":{"ok":true,"message":"ok"}}', {b"date": header} if header else {})
     store = Store([agent()], render_agent)
-    store.record(agent(), poll(HEALTH, FakeWire({f"{HEALTH.path}?stale": reply}, clock, takes), clock, 10.0))
+    store.record(agent(), poll(HEALTH, FakeTransport({f"{HEALTH.path}?stale": reply}, clock, takes), clock, 10.0))
     return store.get(agent().name).snapshot
 
 

@@ -9,7 +9,7 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.model import NodeNames, Nodes, with_names
 from nomad_exporter.nodes.read.node import Node
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, region_store
@@ -60,19 +60,19 @@ def test_only_the_regions_to_keep_remain():
     assert fresh_answers(store, NOW).keys() == {WEST}
 
 
-def test_disabled_subject_loses_its_listings_and_takes_no_new_ones():
+def test_disabled_list_loses_its_listings_and_takes_no_new_ones():
     store = store_with(EAST)
     store.configure([])
 
     assert store.record(WEST, Reading(NODES, ONE_NODE, NOW, 0.0), ANY_SERVER) is None
     assert store.fresh_entries(NOW) == []
-    assert store.subjects == ()
+    assert store.region_lists == ()
 
 
 def test_new_names_apply_to_the_stored_answer_and_to_later_answers():
     store = store_with(EAST)
     names = {EAST: NodeNames(by_id={"1": "renamed"})}
-    store.configure(replace(subject, annotate=partial(with_names, names)) for subject in store.subjects)
+    store.configure(replace(region_list, annotate=partial(with_names, names)) for region_list in store.region_lists)
     (stored,) = store.fresh_entries(NOW)
     later = store.record(EAST, Reading(NODES, Nodes(ONE_NODE.listed), NOW + 1, 0.0), ANY_SERVER)
 
@@ -81,10 +81,10 @@ def test_new_names_apply_to_the_stored_answer_and_to_later_answers():
     assert [judged.node.name for judged in later.rendered.item_chunks] == ["renamed"]
 
 
-def test_subject_is_read_and_kept_only_for_its_clusters():
+def test_list_is_read_and_kept_only_for_its_clusters():
     store = store_with(EAST)
-    (subject,) = store.subjects
-    store.configure([replace(subject, clusters=frozenset({"lab"}))])
+    (region_list,) = store.region_lists
+    store.configure([replace(region_list, clusters=frozenset({"lab"}))])
 
     assert not store.is_read(EAST, NODES)
     assert store.get(EAST, NODES) is None

@@ -119,14 +119,14 @@ class Fleet:
 
     def alerts(self, name: str) -> set[str]:
         """Return the alerts about an agent that are due."""
-        due = map(dict, self.exporter.site.record_with_alerts(self.loop.clock()).alerts.due)
+        due = map(dict, self.exporter.app_state.record_with_alerts(self.loop.clock()).alerts.due)
         return {labels["alert"] for labels in due if labels.get("agent") == name}
 
     def probe(self, target: str) -> Response:
         """Return the response to a probe. Simulated time passes while the probe waits."""
 
         async def ask() -> Response:
-            answer = asyncio.ensure_future(responder(lambda: self.exporter.site, self.loop.clock)(get(target)))
+            answer = asyncio.ensure_future(responder(lambda: self.exporter.app_state, self.loop.clock)(get(target)))
             await asyncio.sleep(0)
             self.run(0.1)
             return await answer
@@ -476,7 +476,7 @@ def test_rest_does_not_delay_the_alert_about_a_cut_off_client_that_the_servers_s
     cut_off(fleet.cluster, "c0")
 
     fleet.run(10 + 10 + 600 + TICK_SECONDS)  # The shortest TTL, the grace of the verdict, and the wait of the alert.
-    due = fleet.exporter.site.record_with_alerts(fleet.loop.clock()).alerts.due
+    due = fleet.exporter.app_state.record_with_alerts(fleet.loop.clock()).alerts.due
 
     assert [dict(labels)["alert"] for labels in due] == ["NomadOtherProblem"]
 
@@ -523,7 +523,7 @@ def test_up_to_a_large_fleet_a_probe_ends_the_rest_and_waits_for_no_poll(start: 
     fleet = start(LARGE_FLEET)
     fleet.run_to_poll("c0")
     fleet.run(12)
-    respond_now = responder(lambda: fleet.exporter.site, fleet.loop.clock)
+    respond_now = responder(lambda: fleet.exporter.app_state, fleet.loop.clock)
 
     response = asyncio.run(respond_now(get(f"{path}?agent=c0")))  # No simulated time passes, so no poll ends.
 

@@ -21,7 +21,7 @@ from nomad_exporter.http_server.http import Response
 from nomad_exporter.web.health import MAX_FAILING
 from tests.support.answers import agent
 from tests.support.fleets import AT, THRESHOLDS, client, cluster, dead, leaderless
-from tests.support.pages import get, handle, site_of
+from tests.support.pages import app_state_of, get, handle
 from tests.support.sentences import CAN_LOSE_A_VOTER
 
 every_question = pytest.mark.parametrize("question", Question)
@@ -48,9 +48,9 @@ def response(
     method: str = "GET",
     after: float = 0.0,
 ) -> Response:
-    """Return the response of the site ``after`` seconds after the fleet was built."""
+    """Return the response of the app state ``after`` seconds after the fleet was built."""
     request = replace(get(target), method=method)
-    return handle(site_of(FixedStore(snapshots), thresholds), request, AT + after)
+    return handle(app_state_of(FixedStore(snapshots), thresholds), request, AT + after)
 
 
 def report(target: str, snapshots: Iterable[Snapshot]) -> dict[str, Any]:
@@ -331,7 +331,7 @@ def test_names_are_not_escaped_to_ascii() -> None:
     assert "sërver".encode() in response("/health/live", [Snapshot(agent("sërver"))]).body
 
 
-def test_thresholds_of_the_site_are_used() -> None:
+def test_thresholds_of_the_app_state_are_used() -> None:
     silent = dead(HEALTHY["s1"])
 
     assert response("/health/live", [silent]).status_code == 200

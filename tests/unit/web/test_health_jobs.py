@@ -11,8 +11,8 @@ import pytest
 from nomad_exporter.web.middleware import without_details
 from nomad_exporter.web.responder import responder
 from nomad_exporter.web.routes import PROBE_ROUTES
-from tests.support.job_reports import PAYMENTS, ask_jobs, region_of, service, site_with_jobs
-from tests.support.pages import NOW, ask, fleet, get, handle, site_of
+from tests.support.job_reports import PAYMENTS, app_state_with_jobs, ask_jobs, region_of, service
+from tests.support.pages import NOW, app_state_of, ask, fleet, get, handle
 from tests.support.sentences import GIVEN_UP
 
 REGIONS = (region_of(service("web"), PAYMENTS), region_of(service("web"), name="lab/west", age=9.5))
@@ -96,7 +96,7 @@ def test_any_id_can_be_selected(job_id: str) -> None:
 
 
 def test_exporter_that_reads_no_jobs_says_so() -> None:
-    response = handle(site_of(fleet("s1")), get("/health/jobs"), NOW)
+    response = handle(app_state_of(fleet("s1")), get("/health/jobs"), NOW)
 
     assert (response.status_code, json.loads(response.body)["reason"], response.headers) == (503, "not_monitored", {})
 
@@ -106,7 +106,7 @@ def test_own_agent_does_not_narrow_the_question() -> None:
 
 
 def test_address_for_probes_names_no_job() -> None:
-    respond = without_details(responder(lambda: site_with_jobs(REGIONS), lambda: NOW, PROBE_ROUTES))
+    respond = without_details(responder(lambda: app_state_with_jobs(REGIONS), lambda: NOW, PROBE_ROUTES))
 
     response = asyncio.run(ask(respond, get("/health/jobs")))
 

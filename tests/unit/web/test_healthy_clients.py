@@ -38,11 +38,11 @@ class Ticked:
         self.watcher = Watcher(cluster=calm_cluster(clients=clients), listed=listed).run(2)
         self.now = self.watcher.now()
         record = record_of(situation_of())
-        self.site = replace(self.watcher.site, record_of=lambda *_: RecordWithAlerts(record))
+        self.app_state = replace(self.watcher.app_state, record_of=lambda *_: RecordWithAlerts(record))
         self.tick()
 
     def tick(self):
-        watch = Watch(EventLog(lambda: self.now), lambda: self.site, lambda: self.now, lambda: None)
+        watch = Watch(EventLog(lambda: self.now), lambda: self.app_state, lambda: self.now, lambda: None)
         watch.tick()
         self.state = watch.fleet_state()
 
@@ -51,8 +51,8 @@ class Ticked:
 
     def lines(self, path, state):
         [route] = (route for route in ROUTES if route.path == path)
-        site = replace(self.site, fleet_state=lambda: state, self_metrics=SelfMetrics(has_process=False))
-        lines = route.handler(site, get(path, accept="text/html"), self.now).body.decode().splitlines()
+        app_state = replace(self.app_state, fleet_state=lambda: state, self_metrics=SelfMetrics(has_process=False))
+        lines = route.handler(app_state, get(path, accept="text/html"), self.now).body.decode().splitlines()
         return sorted(map(Line, lines)) if path == "/metrics" else lines
 
     def assert_same_as_if_all_were_judged(self, path):

@@ -14,15 +14,15 @@ from nomad_exporter.http_server.http import Response, text
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source
 from nomad_exporter.web import management
 from tests.support.answers import agent
-from tests.support.pages import NOW, failed, fleet, get, recorded, site_of, store_of
+from tests.support.pages import NOW, app_state_of, failed, fleet, get, recorded, store_of
 
 
 def healthy(store: Store[Rendered], now: Instant) -> Response:
-    return management.healthy(site_of(store), get("/-/healthy"), now)
+    return management.healthy(app_state_of(store), get("/-/healthy"), now)
 
 
 def ready(store: Store[Rendered]) -> Response:
-    return management.ready(site_of(store), get("/-/ready"), NOW)
+    return management.ready(app_state_of(store), get("/-/ready"), NOW)
 
 
 LIMIT = Thresholds().stall_timeout

@@ -8,13 +8,13 @@ import pytest
 
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.nomad.failures import FailureReason
-from tests.support.pages import NOW, fleet, get, handle, site_of
+from tests.support.pages import NOW, app_state_of, fleet, get, handle
 
 REASONS = sorted({*VerdictReason, *FailureReason})
 
 
 def page(accept: str) -> str:
-    response = handle(site_of(fleet("a1")), get("/reasons", accept=accept), NOW)
+    response = handle(app_state_of(fleet("a1")), get("/reasons", accept=accept), NOW)
     assert response.headers["Vary"] == "Accept"
     return response.body.decode()
 

@@ -9,16 +9,16 @@ import pytest
 
 from nomad_exporter.http_server.http import Response
 from nomad_exporter.web.routes import ROUTES
-from tests.support.pages import NOW, fleet, get, handle, site_of
+from tests.support.pages import NOW, app_state_of, fleet, get, handle
 from tools.docs.runbooks import to_html, to_text
 
-SITE = site_of(fleet("a1"))
+APP_STATE = app_state_of(fleet("a1"))
 
 BROWSER = "text/html,application/xhtml+xml"
 
 
 def runbooks(query: str = "", accept: str = "*/*") -> Response:
-    response = handle(SITE, get(f"/runbooks{query}", accept=accept), NOW)
+    response = handle(APP_STATE, get(f"/runbooks{query}", accept=accept), NOW)
     assert response.status_code == 404 or response.headers["Vary"] == "Accept"
     return response
 
@@ -38,7 +38,7 @@ def test_browser_finds_an_alert_by_both_anchors() -> None:
 def test_every_link_leads_somewhere() -> None:
     page = runbooks(accept=BROWSER).body.decode()
     links = [urljoin("/runbooks", link).partition("#") for link in re.findall(r'<a [^>]*href="([^":]+)"', page)]
-    pages = {path: handle(SITE, get(path, accept=BROWSER), NOW).body.decode() for path, _, _ in links}
+    pages = {path: handle(APP_STATE, get(path, accept=BROWSER), NOW).body.decode() for path, _, _ in links}
 
     assert {"/", "/reasons", "/runbooks"} <= pages.keys() <= {route.path for route in ROUTES}
     assert [(path, anchor) for path, _, anchor in links if anchor and anchor not in anchors(pages[path])] == []

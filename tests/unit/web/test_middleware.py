@@ -13,7 +13,7 @@ from nomad_exporter.web.middleware import with_limit, with_metrics, with_prefix,
 from nomad_exporter.web.responder import responder
 from nomad_exporter.web.selection import SELECTION_REQUIRED
 from nomad_exporter.web.self_metrics import SelfMetrics
-from tests.support.pages import NOW, fleet, site_of
+from tests.support.pages import NOW, app_state_of, fleet
 from tests.support.rendering import own_page
 from tests.support.scraping import lines_of
 
@@ -116,7 +116,7 @@ def test_probe_learns_no_names_from_errors() -> None:
 
 
 def test_probe_that_selects_nothing_learns_how_to_select_but_no_names() -> None:
-    respond = responder(lambda: site_of(fleet("s1", "s2")), lambda: NOW)
+    respond = responder(lambda: app_state_of(fleet("s1", "s2")), lambda: NOW)
 
     (response,) = ask(without_details(respond), "/health/ready")
 

@@ -13,7 +13,7 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
 from nomad_exporter.web.scrape import scrape_key
 from tests.support.answers import agent
-from tests.support.pages import NOW, failed, get, handle, recorded, site_of
+from tests.support.pages import NOW, app_state_of, failed, get, handle, recorded
 from tests.support.scraping import lines_of
 
 SITUATIONS = {
@@ -32,7 +32,7 @@ def ask():
     for each in agents * 2:
         for source in SOURCES:
             store.record(each, recorded(source, f"2.0.5/{SITUATIONS[each.key]}"))
-    return lambda target, **headers: handle(site_of(store), get(target, **headers), NOW)
+    return lambda target, **headers: handle(app_state_of(store), get(target, **headers), NOW)
 
 
 @pytest.mark.parametrize("path", ["/", "/metrics", "/health", "/health/live", "/health/ready", "/health/quorum"])
@@ -74,5 +74,5 @@ def test_agents_that_were_checked_only_in_part_are_named_with_their_cluster():
 
     assert (
         b"health check only: lab/s1, prod/s1."
-        in handle(site_of(store), get("/health/ready?cluster=lab&cluster=prod"), later).body
+        in handle(app_state_of(store), get("/health/ready?cluster=lab&cluster=prod"), later).body
     )

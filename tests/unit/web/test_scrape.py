@@ -19,8 +19,8 @@ from nomad_exporter.http_server.http import HTTPError, Response
 from nomad_exporter.nomad.sources import SELF, SOURCES, Reply
 from nomad_exporter.output.metrics.formats import Format
 from nomad_exporter.web.scrape import scrape, scrape_key
-from tests.support.answers import FakeWire, agent
-from tests.support.pages import NOW, get, recorded, site_of, store_of
+from tests.support.answers import FakeTransport, agent
+from tests.support.pages import NOW, app_state_of, get, recorded, store_of
 from tests.support.recordings import situation
 
 PROMETHEUS_2 = (
@@ -51,7 +51,7 @@ def two_servers() -> Store[Rendered]:
 
 
 def scraped(target: str = "/metrics", **headers: str) -> Response:
-    return scrape(site_of(two_servers()), get(target, **headers), NOW)
+    return scrape(app_state_of(two_servers()), get(target, **headers), NOW)
 
 
 def agents_on(response: Response) -> set[str]:
@@ -85,7 +85,7 @@ def exporter_series(response: Response) -> list[str]:
     ],
 )
 def test_accept_header_selects_exposition_format(accept: str, expected: Format) -> None:
-    response = scrape(site_of(store_of()), get("/metrics", accept=accept), NOW)
+    response = scrape(app_state_of(store_of()), get("/metrics", accept=accept), NOW)
 
     assert response.media_type == expected
     assert response.body.count(b"# EOF\n") == (expected is Format.OPENMETRICS)
@@ -102,7 +102,7 @@ def test_accept_header_selects_exposition_format(accept: str, expected: Format) 
     ],
 )
 def test_accept_encoding_header_selects_gzip(accept_encoding: str, accepted: bool) -> None:
-    response = scrape(site_of(store_of()), get("/metrics", accept_encoding=accept_encoding), NOW)
+    response = scrape(app_state_of(store_of()), get("/metrics", accept_encoding=accept_encoding), NOW)
 
     assert response.headers.get("Content-Encoding") == ("gzip" if accepted else None)
     assert response.body.startswith(b"# HELP") is not accepted
@@ -192,7 +192,7 @@ def test_vary_header_names_the_negotiated_headers(accept_encoding: str) -> None:
 def test_values_disappear_after_max_age(after: float, present: bool) -> None:
     store = store_of(recorded(SELF, "2.0.5/healthy/s1-follower"))
 
-    page = scrape(site_of(store), get("/metrics"), NOW + after).body
+    page = scrape(app_state_of(store), get("/metrics"), NOW + after).body
 
     assert (b"nomad_agent_raft_commit_index{" in page) is present
     assert b"nomad_agent_up{" in page
@@ -209,10 +209,10 @@ def test_only_the_whole_page_has_clusters() -> None:
 def test_cluster_appears_when_all_its_agents_were_polled() -> None:
     store = two_servers()
     store.replace([agent("a1"), agent("a3")])
-    assert "nomad_cluster_state" in families_on(scrape(site_of(store), get("/metrics"), NOW))
+    assert "nomad_cluster_state" in families_on(scrape(app_state_of(store), get("/metrics"), NOW))
 
     unpolled = Store([agent("a1"), agent("a2")], render_agent)
-    assert "nomad_cluster_state" not in families_on(scrape(site_of(unpolled), get("/metrics"), NOW))
+    assert "nomad_cluster_state" not in families_on(scrape(app_state_of(unpolled), get("/metrics"), NOW))
 
 
 # ?name[]=
@@ -293,10 +293,10 @@ def test_scrapes_share_a_response_only_if_they_select_the_same_names():
 def test_bad_stat_fails_no_scrape_and_duplicates_no_series(stats, accept):
     answer = json.loads(situation("2.0.5/healthy/s2-leader").answer(SELF.path).body)
     answer["stats"]["raft"].update(stats)
-    wire = FakeWire({SELF.path: Reply(200, json.dumps(answer).encode())})
-    store = store_of(poll(SELF, wire, lambda: NOW, 1.0))
+    transport = FakeTransport({SELF.path: Reply(200, json.dumps(answer).encode())})
+    store = store_of(poll(SELF, transport, lambda: NOW, 1.0))
 
-    series = series_on(scrape(site_of(store), get("/metrics", accept=accept), NOW))
+    series = series_on(scrape(app_state_of(store), get("/metrics", accept=accept), NOW))
 
     assert len(series) == len(set(series))
     assert "nomad_agent_raft_term" in dict(series)

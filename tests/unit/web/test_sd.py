@@ -14,7 +14,7 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
 from tests.support.clusters import calm_cluster, client_setups, elected_cluster, server_setups
 from tests.support.discovery import Watcher, seed
-from tests.support.pages import NOW, failed, fleet, get, handle, site_of
+from tests.support.pages import NOW, app_state_of, failed, fleet, get, handle
 
 EMPTY = (200, "[]")
 CLIENTS = "/sd?role=client"
@@ -38,7 +38,7 @@ def ask_about_dead_agents(target, *agents):
     for agent in agents:
         store.record(agent, failed(HEALTH))
         store.record(agent, failed(SELF))
-    return answer(handle(site_of(store), get(target), NOW))
+    return answer(handle(app_state_of(store), get(target), NOW))
 
 
 def lose_leader(watcher):
@@ -104,7 +104,7 @@ def test_list_is_unknown_before_the_first_polls():
 
 
 def test_list_is_unknown_while_a_reload_has_left_no_agent():
-    assert answer(handle(site_of(fleet()), get(CLIENTS), NOW)) == unknown("no agent is monitored")
+    assert answer(handle(app_state_of(fleet()), get(CLIENTS), NOW)) == unknown("no agent is monitored")
 
 
 def test_absence_of_clients_is_unknown_without_a_leader():

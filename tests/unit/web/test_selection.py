@@ -6,9 +6,9 @@ import pytest
 
 from nomad_exporter.http_server.http import HTTPError
 from nomad_exporter.web.selection import select_agent, select_agents
-from tests.support.pages import NOW, fleet, get, site_of
+from tests.support.pages import NOW, app_state_of, fleet, get
 
-FLEET = site_of(fleet("a1", "a2", "a3"))
+FLEET = app_state_of(fleet("a1", "a2", "a3"))
 
 
 def names(target: str) -> list[str]:
@@ -50,14 +50,14 @@ def test_number_of_known_names_in_an_error_is_limited(number: int, end: str) -> 
     known = [f"n{index}" for index in range(number)]
 
     with pytest.raises(HTTPError) as raised:
-        select_agents(site_of(fleet(*known)), get("/metrics?agent=b1"), NOW)
+        select_agents(app_state_of(fleet(*known)), get("/metrics?agent=b1"), NOW)
 
     listed = ", ".join(known[:19])
     assert raised.value.detail == f"unknown agent 'b1' (known: {listed}, {end}"
 
 
 def test_only_agent_is_selected_without_a_name() -> None:
-    assert select_agent(site_of(fleet("a1")), get("/health"), NOW).snapshot.agent.name == "a1"
+    assert select_agent(app_state_of(fleet("a1")), get("/health"), NOW).snapshot.agent.name == "a1"
 
 
 def test_agent_is_selected_by_name() -> None:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from nomad_exporter.agents.poller import Wire
+from nomad_exporter.agents.poller import PollTransport
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.lost_polls import answer_or_ask_again
 from nomad_exporter.cli.check.jobs.reads import MIN_READ_SECONDS, READ_SECONDS, JobsRead
@@ -49,7 +49,7 @@ class CheckReader:
     """Reads the service checks of the selected jobs. ``connect`` returns the transport to an agent or to Consul."""
 
     config: ChecksConfig
-    connect: Callable[[Agent], Wire]
+    connect: Callable[[Agent], PollTransport]
     clock: Clock
     sleep: Callable[[float], None]
 

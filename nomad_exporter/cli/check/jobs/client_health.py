@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from nomad_exporter.agents.poller import Wire
+from nomad_exporter.agents.poller import PollTransport
 from nomad_exporter.app.open_files import raise_file_limit
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.budget import plan_budget, run_until
@@ -40,11 +40,11 @@ _NODES_SHARE = 0.5
 
 @dataclass(frozen=True, slots=True)
 class ClientPoller:
-    """Polls clients once. ``open_wire`` returns a new transport that keeps no connection open."""
+    """Polls clients once. ``open_transport`` returns a new transport that keeps no connection open."""
 
     seeds: Sequence[Seed]
     poll_timeout: float
-    open_wire: Callable[[Agent], Wire]
+    open_transport: Callable[[Agent], PollTransport]
     clock: Clock
 
     def poll(self, asker: Asker, own: AgentSelf | None, is_wanted: Callable[[Node], bool]) -> Findings | Failure:
@@ -84,7 +84,7 @@ class ClientPoller:
         def poll(agent: Agent) -> None:
             seconds = round(min(self.poll_timeout, deadline.since(self.clock())), 2)
             if seconds > 0:
-                outcomes[agent] = HEALTH.poll(Session(self.open_wire(agent).get, self.clock, seconds))
+                outcomes[agent] = HEALTH.poll(Session(self.open_transport(agent).get, self.clock, seconds))
 
         budget = plan_budget(self.poll_timeout, len(agents), raise_file_limit())
         polls = [partial(poll, agent) for agent in agents]

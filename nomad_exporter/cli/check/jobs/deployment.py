@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from nomad_exporter.agents.judge.verdict import describe_failure
-from nomad_exporter.agents.poller import Wire
+from nomad_exporter.agents.poller import PollTransport
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import list_known, printable
@@ -68,7 +68,7 @@ class DeploymentCheck:
         environment: Mapping[str, str],
         *,
         prover: Prover,
-        connect: Callable[[Agent], Wire],
+        connect: Callable[[Agent], PollTransport],
         clock: Clock,
         show: Callable[[str], None] | None,
     ) -> None:

@@ -8,7 +8,7 @@ from enum import StrEnum
 from functools import partial
 from typing import NamedTuple
 
-from nomad_exporter.agents.poller import Wire
+from nomad_exporter.agents.poller import PollTransport
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import list_known
 from nomad_exporter.cli.check.jobs.finder import RegionFinder
@@ -65,7 +65,7 @@ class DrainCheck:
         region: str,
         *,
         prover: Prover,
-        connect: Callable[[Agent], Wire],
+        connect: Callable[[Agent], PollTransport],
         clock: Clock,
         open_further: OpenFurther | None = None,
     ) -> None:
@@ -98,8 +98,8 @@ class DrainCheck:
         return with_doubt(report, access.region, layout, doubt)
 
     def _session(self, access: RegionAccess, deadline: Instant) -> Session:
-        wire = self._connect(access.agents[0].agent)
-        return Session(wire.get, self._clock, round(deadline.since(self._clock()), 2))
+        transport = self._connect(access.agents[0].agent)
+        return Session(transport.get, self._clock, round(deadline.since(self._clock()), 2))
 
     def _find_client(self, regions: Sequence[RegionAccess], deadline: Instant) -> _Found | Report:
         """Return the client that ``--agent`` names.

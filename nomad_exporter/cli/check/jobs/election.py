@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import NamedTuple
 
-from nomad_exporter.agents.failover import FAILOVER_SECONDS, patience_of
+from nomad_exporter.agents.failover import FAILOVER_SECONDS, heartbeat_timeouts_of
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.jobs.read.options import JobOptions
@@ -78,16 +78,16 @@ def read_blind_spot(asker: Asker, agents: Iterable[AgentSelf], check_began: Inst
     elected = asker.read(partial(_read_time, asker.clock))
     if isinstance(elected, Failure):
         return elected
-    patience = patience_of(agents)
-    if patience.after_death() <= FAILOVER_SECONDS:
-        return BlindSpot(elected, elected + patience.seconds_to_notice)
+    timeouts = heartbeat_timeouts_of(agents)
+    if timeouts.after_death() <= FAILOVER_SECONDS:
+        return BlindSpot(elected, elected + timeouts.seconds_to_notice)
     # Such a leader is never old enough. A sign of life is then believed for as long as after a usual election.
     age = asker.clock().since(elected)
-    seconds_by_grace = check_began.since(elected) + patience.after_death()
+    seconds_by_grace = check_began.since(elected) + timeouts.after_death()
     return BlindSpot(
         began=elected + max(0.0, age - FAILOVER_SECONDS),
-        noticed_at=elected + max(patience.seconds_to_notice, seconds_by_grace),
-        is_from_grace=seconds_by_grace > patience.seconds_to_notice,
+        noticed_at=elected + max(timeouts.seconds_to_notice, seconds_by_grace),
+        is_from_grace=seconds_by_grace > timeouts.seconds_to_notice,
     )
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from nomad_exporter.agents.judge.reasons import Question
-from nomad_exporter.agents.poller import Wire
+from nomad_exporter.agents.poller import PollTransport
 from nomad_exporter.app.open_files import raise_file_limit
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.base.text import format_list
@@ -26,7 +26,12 @@ class RegionFinder:
     """Discovers and polls the agents of a ``selection``. ``connect`` returns an agent's transport."""
 
     def __init__(
-        self, selection: Selection, poll_timeout: float, connect: Callable[[Agent], Wire], clock: Clock, warn: Warn
+        self,
+        selection: Selection,
+        poll_timeout: float,
+        connect: Callable[[Agent], PollTransport],
+        clock: Clock,
+        warn: Warn,
     ) -> None:
         self._seeds = [replace(seed, servers_only=True) for seed in selection.seeds]
         self._search = Search(selection.listed, self._seeds, Question.READY, names=())

@@ -15,7 +15,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.verdict import describe_failure
-from nomad_exporter.agents.poller import Wire
+from nomad_exporter.agents.poller import PollTransport
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.client_health import ClientPoller, Findings
@@ -67,7 +67,7 @@ class _Inquiry(NamedTuple):
 class Prover:
     """Finds the doubt about clients, for all attempts of a check. ``connect`` returns an agent's transport."""
 
-    def __init__(self, poller: ClientPoller, connect: Callable[[Agent], Wire], clock: Clock) -> None:
+    def __init__(self, poller: ClientPoller, connect: Callable[[Agent], PollTransport], clock: Clock) -> None:
         self._poller = poller
         self._connect = connect
         self._clock = clock

@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from functools import partial
 
-from nomad_exporter.agents.poller import Wire
+from nomad_exporter.agents.poller import PollTransport
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.regions import RegionAccess, is_server
@@ -77,7 +77,7 @@ class JobReader:
     """Reads the selected jobs. ``connect`` returns an agent's transport."""
 
     selection: JobSelection
-    connect: Callable[[Agent], Wire]
+    connect: Callable[[Agent], PollTransport]
     clock: Clock
     find_doubt: Callable[[Snapshot], Doubt | Failure] = lambda _: NO_DOUBT
     """Asks through an agent which clients of the selected jobs may have died unnoticed."""

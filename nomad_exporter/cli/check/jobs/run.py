@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 
-from nomad_exporter.agents.poller import Wire
+from nomad_exporter.agents.poller import PollTransport
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock, Instant, skewed
 from nomad_exporter.cli.check.budget import run_until
@@ -66,7 +66,7 @@ class JobsCheck:
         *,
         checks: CheckReader,
         prover: Prover,
-        connect: Callable[[Agent], Wire],
+        connect: Callable[[Agent], PollTransport],
         clock: Clock,
         warn: Warn,
         open_further: OpenFurther | None = None,

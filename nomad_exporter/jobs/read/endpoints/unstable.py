@@ -38,13 +38,13 @@ _IS_UNSTABLE = f"{_IS_LIVE} and (any TaskStates as _, t {{ {_IS_WAITING} or {_HA
 class UnstableJobs:
     """The jobs and runs that have unstable allocations."""
 
-    marks: Mapping[JobKey, tuple[int, int]] = field(default_factory=dict)
+    fingerprints: Mapping[JobKey, tuple[int, int]] = field(default_factory=dict)
     """The number of these allocations and their newest Raft index, which together change with any of them."""
     index: int | None = None
     namespaces: frozenset[str] = frozenset()
     """The namespaces in which the token was known to have ``read-job`` when the list was read."""
     is_current: bool = True
-    """False if the list could not be read, so that the marks are those of an earlier read."""
+    """False if the list could not be read, so that the fingerprints are those of an earlier read."""
 
 
 def read_unstable(session: JobSession, namespaces: frozenset[str], previous: UnstableJobs) -> UnstableJobs | Failure:
@@ -75,9 +75,9 @@ _BODY = BoundedDecoder(Decoder(list[_UnstableEntry]))
 
 
 def _decode(namespaces: frozenset[str], reply: Reply) -> UnstableJobs:
-    marks: dict[JobKey, tuple[int, int]] = {}
+    fingerprints: dict[JobKey, tuple[int, int]] = {}
     for entry in _BODY.decode(reply.body):
         key = job_key(entry.namespace, entry.job_id)
-        number, index = marks.get(key, (0, 0))
-        marks[key] = (number + 1, max(index, entry.modify_index))
-    return UnstableJobs(marks=marks, index=decode_index(reply), namespaces=namespaces)
+        number, index = fingerprints.get(key, (0, 0))
+        fingerprints[key] = (number + 1, max(index, entry.modify_index))
+    return UnstableJobs(fingerprints=fingerprints, index=decode_index(reply), namespaces=namespaces)

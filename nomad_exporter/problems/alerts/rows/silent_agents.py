@@ -132,7 +132,7 @@ def _has_sent_heartbeats_since(problem: Problem, context: Context) -> bool:
     nodes = context.situation.nodes.get(problem.region)
     detection = context.detection_of(problem.region)
     if isinstance(nodes, NodesGap) and problem.since:
-        is_read_late_enough = nodes.read_at - problem.since.time > detection.patience.seconds_to_notice
+        is_read_late_enough = nodes.read_at - problem.since.time > detection.timeouts.seconds_to_notice
         return is_read_late_enough and _would_death_be_noticed(problem, context)
     if nodes is None:
         return False

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from nomad_exporter.agents.judge.thresholds import Thresholds
-from nomad_exporter.agents.poller import Wire
+from nomad_exporter.agents.poller import PollTransport
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.cli.check.budget import UNLIMITED, CheckBudget
@@ -35,15 +35,15 @@ HEALTHY_SERVER = health({Role.SERVER: HEALTHY})
 
 
 def collect(
-    wires: Mapping[Agent, Wire],
+    transports: Mapping[Agent, PollTransport],
     sources: Collection[Source[Any]],
     clock: Clock,
     seconds: float,
     budget: CheckBudget = UNLIMITED,
 ) -> list[Snapshot]:
     """Return the snapshots after the first round of polls."""
-    collector = Collector(wires.__getitem__, clock, budget)
-    collector.poll(wires, sources, seconds)
+    collector = Collector(transports.__getitem__, clock, budget)
+    collector.poll(transports, sources, seconds)
     return collector.snapshots()
 
 

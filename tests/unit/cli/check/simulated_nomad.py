@@ -73,8 +73,8 @@ class Nomad:
             warn=self.warnings.append,
         )
 
-    def connect(self, agent: Agent) -> _Wire:
-        return _Wire(self, agent.name)
+    def connect(self, agent: Agent) -> _Transport:
+        return _Transport(self, agent.name)
 
     def _sleep(self, seconds: float) -> None:
         self.jobs.now += seconds
@@ -93,7 +93,7 @@ class Nomad:
         return {name for name, path in self.requests if path.startswith("/v1/job")}
 
 
-class _Wire:
+class _Transport:
     certificates = Certificates()
     closures = 0
     token = None

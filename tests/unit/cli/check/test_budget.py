@@ -18,10 +18,10 @@ from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.output.reports.report import CheckState
-from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire, agent
+from tests.support.answers import AGENT, REFUSED, FakeClock, FakeTransport, agent
 from tests.support.fleets import AT
 from tests.unit.cli.check.once import ONCE, TIMED_OUT, collect, failed, report_of, server
-from tests.unit.cli.check.wires import CLIENT, FOLLOWER, NO_HEALTH, Server, replies
+from tests.unit.cli.check.transports import CLIENT, FOLLOWER, NO_HEALTH, Server, replies
 
 ORDINARY = CheckBudget(fair_seconds=2.0, max_threads=1, cpu_clock=lambda: 0.0)
 """The budget of a check of four seconds. One thread makes the order of the polls certain."""
@@ -29,8 +29,8 @@ ORDINARY = CheckBudget(fair_seconds=2.0, max_threads=1, cpu_clock=lambda: 0.0)
 ALL_PATHS = {STALE_PATH, HEALTH.path, SELF.path}
 
 
-class HangingWire(FakeWire):
-    """A wire on which requests of the ``hanging`` paths take their whole timeout on a fake clock."""
+class HangingTransport(FakeTransport):
+    """A transport on which requests of the ``hanging`` paths take their whole timeout on a fake clock."""
 
     def __init__(self, replies: Mapping[str, Reply | Failure], hanging: set[str], clock: FakeClock) -> None:
         super().__init__(replies, clock)
@@ -50,7 +50,7 @@ def state_after(question: str, name: str, hanging: set[str], seconds: float) -> 
     clock = FakeClock(AT)
     sources = (HEALTH, SELF) if question == "ready" else (HEALTH,)
     budget = replace(ORDINARY, max_threads=len(sources))
-    fleet = collect({AGENT: HangingWire(replies(name), hanging, clock)}, sources, clock, seconds, budget)
+    fleet = collect({AGENT: HangingTransport(replies(name), hanging, clock)}, sources, clock, seconds, budget)
     return check(question, fleet, [], clock(), ONCE).state
 
 
@@ -80,10 +80,10 @@ def test_server_that_responded_before_its_poll_was_cut_short_is_live() -> None:
 @pytest.mark.parametrize(("seconds", "failure"), [(4.0, CUT_SHORT), (20.0, TIMED_OUT)])
 def test_share_of_the_threads_is_enough_after_raising_the_timeout(seconds: float, failure: Failure) -> None:
     clock = FakeClock()
-    wires = {agent(f"a{number}"): HangingWire({}, ALL_PATHS, clock) for number in range(4)}
-    budget = replace(ORDINARY, fair_seconds=plan_budget(seconds, len(wires), 1024).fair_seconds)
+    transports = {agent(f"a{number}"): HangingTransport({}, ALL_PATHS, clock) for number in range(4)}
+    budget = replace(ORDINARY, fair_seconds=plan_budget(seconds, len(transports), 1024).fair_seconds)
 
-    fleet = collect(wires, [HEALTH], clock, seconds, budget)
+    fleet = collect(transports, [HEALTH], clock, seconds, budget)
 
     assert [snapshot[HEALTH].failure for snapshot in fleet] == [failure] * 4
 
@@ -93,21 +93,21 @@ def test_time_in_which_the_check_computes_is_not_the_agents(share: float, failur
     clock = FakeClock()
     budget = replace(ORDINARY, cpu_clock=lambda: share * clock().monotonic)
 
-    (snapshot,) = collect({AGENT: HangingWire({}, ALL_PATHS, clock)}, [HEALTH], clock, 4.0, budget)
+    (snapshot,) = collect({AGENT: HangingTransport({}, ALL_PATHS, clock)}, [HEALTH], clock, 4.0, budget)
 
     assert snapshot[HEALTH].failure == failure
 
 
 def test_refused_connection_counts_however_short_the_poll() -> None:
-    (snapshot,) = collect({AGENT: FakeWire({STALE_PATH: REFUSED})}, [HEALTH], FakeClock(), 0.5, ORDINARY)
+    (snapshot,) = collect({AGENT: FakeTransport({STALE_PATH: REFUSED})}, [HEALTH], FakeClock(), 0.5, ORDINARY)
 
     assert snapshot[HEALTH].failure == REFUSED
 
 
 def test_late_question_who_an_agent_is_does_not_blame_it() -> None:
     clock = FakeClock()
-    wire = HangingWire(NO_HEALTH, {SELF.path}, clock)
-    collector = Collector(lambda _: wire, clock, ORDINARY)
+    transport = HangingTransport(NO_HEALTH, {SELF.path}, clock)
+    collector = Collector(lambda _: transport, clock, ORDINARY)
     collector.poll([AGENT], [HEALTH], 4.0)
 
     collector.identify_agents_without_health(clock() + 0.5)
@@ -120,10 +120,10 @@ def test_late_second_poll_does_not_blame_the_server() -> None:
     clock = FakeClock()
     leader = Server("leader", 8)
     follower = Server("s2", 2)
-    wires: dict[Agent, FakeWire] = {leader.agent: leader, follower.agent: follower}
-    collector = Collector(wires.__getitem__, clock, ORDINARY)
-    collector.poll(wires, [SELF], 4.0)
-    wires[follower.agent] = HangingWire({}, ALL_PATHS, clock)
+    transports: dict[Agent, FakeTransport] = {leader.agent: leader, follower.agent: follower}
+    collector = Collector(transports.__getitem__, clock, ORDINARY)
+    collector.poll(transports, [SELF], 4.0)
+    transports[follower.agent] = HangingTransport({}, ALL_PATHS, clock)
 
     collector.poll_servers_behind(clock() + 1.5, clock.advance)
 

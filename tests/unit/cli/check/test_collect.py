@@ -20,19 +20,19 @@ from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, RaftServer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.output.reports.report import CheckState, Report
-from tests.support.answers import FakeClock, FakeWire, agent
+from tests.support.answers import FakeClock, FakeTransport, agent
 from tests.support.fleets import gossip, raft, self_answer
 from tests.unit.cli.check.once import ALL, HEALTHY_SERVER, ONCE, TIMED_OUT
-from tests.unit.cli.check.wires import LEADER_HOST, Server
+from tests.unit.cli.check.transports import LEADER_HOST, Server
 
 
 def checked(*servers: Server, seconds: float = 4.0) -> tuple[Sequence[Snapshot], float]:
     """Return the snapshots after all polls of a check, and how long it slept."""
     clock = FakeClock()
     began = clock()
-    wires = {server.agent: server for server in servers}
-    collector = Collector(wires.__getitem__, clock)
-    collector.poll(wires, [SELF], 4.0)
+    transports = {server.agent: server for server in servers}
+    collector = Collector(transports.__getitem__, clock)
+    collector.poll(transports, [SELF], 4.0)
     collector.poll_servers_behind(began + seconds, clock.advance)
     return collector.snapshots(), clock().since(began)
 
@@ -89,14 +89,14 @@ class Cluster:
         self.delays: dict[str, float] = {}
         """The seconds that the first poll of ``self`` takes, by the name of the server."""
         self._answers: dict[str, Sequence[AgentSelf | Failure]] = {}
-        self._names: dict[FakeWire, str] = {}
+        self._names: dict[FakeTransport, str] = {}
         monkeypatch.setattr("nomad_exporter.cli.check.polls.poll", self._poll)
 
-    def _poll(self, source: Source[Any], wire: FakeWire, clock: Clock, timeout: float) -> Reading[Any]:
+    def _poll(self, source: Source[Any], transport: FakeTransport, clock: Clock, timeout: float) -> Reading[Any]:
         began = clock()
         if source is not SELF:
             return Reading(source, HEALTHY_SERVER if source is HEALTH else gossip(1, 2, 3), began, 0.0)
-        name = self._names[wire]
+        name = self._names[transport]
         answers = self._answers[name]
         outcome = answers[min(self.polls[name], len(answers) - 1)]
         self.polls[name] += 1
@@ -107,12 +107,12 @@ class Cluster:
     def check(self, question: str, name: str, **answers: Sequence[AgentSelf | Failure]) -> Report:
         """Return the report about the server ``name``, after as many polls as the check wants."""
         self._answers = answers
-        wires = {agent(server): FakeWire({}) for server in answers}
-        self._names = {wire: server.name for server, wire in wires.items()}
+        transports = {agent(server): FakeTransport({}) for server in answers}
+        self._names = {transport: server.name for server, transport in transports.items()}
         # With one thread, the servers are polled in their order.
-        collector = Collector(wires.__getitem__, self.clock, CheckBudget(max_threads=1))
+        collector = Collector(transports.__getitem__, self.clock, CheckBudget(max_threads=1))
         deadline = self.clock() + 60.0
-        collector.poll(wires, [HEALTH, SELF, MEMBERS], 60.0)
+        collector.poll(transports, [HEALTH, SELF, MEMBERS], 60.0)
         collector.poll_servers_behind(deadline, self.clock.advance)
         collector.poll_followers_without_leader(deadline, self.clock.advance)
         (report,) = check(question, collector.snapshots(), [name], self.clock(), ONCE).reports

@@ -66,16 +66,16 @@ class NewLeader(Nomad):
     def connect(self, agent):
         if agent.is_client:
             self.polled.append(agent)
-        wire = super().connect(agent)
-        get = wire.get
+        transport = super().connect(agent)
+        get = transport.get
 
         def get_if_allowed(path, *arguments, with_jobs_token=False, **options):
             if path.startswith(self.only_with_jobs_token) and not with_jobs_token:
                 return DENIED
             return get(path, *arguments, with_jobs_token=with_jobs_token, **options)
 
-        wire.get = get_if_allowed
-        return wire
+        transport.get = get_if_allowed
+        return transport
 
     def _send(self, path, *arguments, **options):
         if path.startswith("/v1/node"):

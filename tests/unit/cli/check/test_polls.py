@@ -18,11 +18,11 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire
+from tests.support.answers import AGENT, REFUSED, FakeClock, FakeTransport
 from tests.support.schedules import recorded_log
 from tests.support.waiting import PATIENCE, SHORTEST_DEADLINE
 from tests.unit.cli.check.once import collect
-from tests.unit.cli.check.wires import CLIENT, FOLLOWER, LEADER, NO_HEALTH, replies
+from tests.unit.cli.check.transports import CLIENT, FOLLOWER, LEADER, NO_HEALTH, replies
 
 pytestmark = pytest.mark.slow  # Real threads and timeouts.
 
@@ -34,8 +34,8 @@ HEALTH_PATHS = {STALE_PATH, HEALTH.path}
 KNOWN_CLIENT = replace(AGENT, roles=frozenset({Role.CLIENT}))
 
 
-class BlockedWire(FakeWire):
-    """A wire on which requests of some paths block until the end of the test."""
+class BlockedTransport(FakeTransport):
+    """A transport on which requests of some paths block until the end of the test."""
 
     def __init__(self, replies: Mapping[str, Reply | Failure], blocked: set[str], end: threading.Event) -> None:
         super().__init__(replies)
@@ -49,8 +49,8 @@ class BlockedWire(FakeWire):
         return super().get(path, seconds, body_limit)
 
 
-class BrokenWire(FakeWire):
-    """A wire that raises an exception, which a wire must not do."""
+class BrokenTransport(FakeTransport):
+    """A transport that raises an exception, which a transport must not do."""
 
     def get(
         self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
@@ -65,8 +65,8 @@ def end_of_test() -> Iterator[threading.Event]:
     event.set()
 
 
-def collect_one(wire: FakeWire, *sources: Source[Any], seconds: float = PATIENCE) -> Snapshot:
-    (snapshot,) = collect({AGENT: wire}, sources, clock.now, seconds)
+def collect_one(transport: FakeTransport, *sources: Source[Any], seconds: float = PATIENCE) -> Snapshot:
+    (snapshot,) = collect({AGENT: transport}, sources, clock.now, seconds)
     return snapshot
 
 
@@ -93,43 +93,43 @@ def agents(*names: str) -> list[Agent]:
 def test_sources_are_polled_if_required_and_supported(
     name: str, sources: list[Source[Any]], other_paths: set[str]
 ) -> None:
-    wire = FakeWire(replies(name))
+    transport = FakeTransport(replies(name))
 
-    collect_one(wire, *sources)
+    collect_one(transport, *sources)
 
-    assert {path for path in wire.paths if path in OTHER_PATHS} == other_paths
-    assert HEALTH_PATHS & set(wire.paths)
-    assert len(wire.paths) == len(set(wire.paths))
+    assert {path for path in transport.paths if path in OTHER_PATHS} == other_paths
+    assert HEALTH_PATHS & set(transport.paths)
+    assert len(transport.paths) == len(set(transport.paths))
 
 
 DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
 
 
 def test_members_are_polled_if_only_health_proves_a_server() -> None:
-    snapshot = collect_one(FakeWire({**replies(FOLLOWER), SELF.path: DENIED}), *SOURCES)
+    snapshot = collect_one(FakeTransport({**replies(FOLLOWER), SELF.path: DENIED}), *SOURCES)
 
     assert (snapshot[SELF].failure, snapshot[HEALTH].failure) == (DENIED, None)
     assert snapshot[MEMBERS].answer
 
 
 def test_members_are_polled_if_only_self_proves_a_server() -> None:
-    snapshot = collect_one(FakeWire({**replies(FOLLOWER), STALE_PATH: DENIED}), *SOURCES)
+    snapshot = collect_one(FakeTransport({**replies(FOLLOWER), STALE_PATH: DENIED}), *SOURCES)
 
     assert snapshot[HEALTH].failure == DENIED
     assert snapshot[MEMBERS].answer
 
 
 def test_members_are_not_polled_if_the_role_is_unknown() -> None:
-    wire = FakeWire({**replies(FOLLOWER), SELF.path: DENIED, STALE_PATH: DENIED})
+    transport = FakeTransport({**replies(FOLLOWER), SELF.path: DENIED, STALE_PATH: DENIED})
 
-    collect_one(wire, *SOURCES)
+    collect_one(transport, *SOURCES)
 
-    assert MEMBERS.path not in wire.paths
+    assert MEMBERS.path not in transport.paths
 
 
 def test_answers_are_in_snapshot() -> None:
     sources: tuple[Source[Any], ...] = (HEALTH, SELF, MEMBERS)
-    snapshot = collect_one(FakeWire(replies(LEADER)), *sources)
+    snapshot = collect_one(FakeTransport(replies(LEADER)), *sources)
 
     assert [snapshot[source].failure for source in sources] == [None, None, None]
     agent_self = snapshot[SELF].answer
@@ -149,25 +149,25 @@ def test_answers_are_in_snapshot() -> None:
 def test_only_agent_without_health_endpoint_is_asked_who_it_is(
     changed: Mapping[str, Reply | Failure], paths: list[str]
 ) -> None:
-    wire = FakeWire({**replies(FOLLOWER), **changed})
-    collector = Collector(lambda _: wire, clock.now)
+    transport = FakeTransport({**replies(FOLLOWER), **changed})
+    collector = Collector(lambda _: transport, clock.now)
     collector.poll([AGENT], [HEALTH], PATIENCE)
 
     collector.identify_agents_without_health(clock.now() + PATIENCE)
 
     (identified,) = collector.snapshots()
-    assert wire.paths == paths
+    assert transport.paths == paths
     assert (identified[SELF].answer is not None) is (SELF.path in paths)
 
 
 def test_blocked_agent_times_out_without_delaying_others(end_of_test: threading.Event) -> None:
     blocked, healthy = agents("blocked", "healthy")
-    wires = {
-        blocked: BlockedWire(replies(FOLLOWER), {*HEALTH_PATHS, SELF.path}, end_of_test),
-        healthy: FakeWire(replies(FOLLOWER)),
+    transports = {
+        blocked: BlockedTransport(replies(FOLLOWER), {*HEALTH_PATHS, SELF.path}, end_of_test),
+        healthy: FakeTransport(replies(FOLLOWER)),
     }
 
-    first, second = collect(wires, [HEALTH, SELF], clock.now, SHORTEST_DEADLINE)
+    first, second = collect(transports, [HEALTH, SELF], clock.now, SHORTEST_DEADLINE)
 
     assert (
         first[HEALTH].failure == first[SELF].failure == Failure(FailureReason.TIMEOUT, "no complete response within 4s")
@@ -178,7 +178,7 @@ def test_blocked_agent_times_out_without_delaying_others(end_of_test: threading.
 
 def test_blocked_health_does_not_delay_other_sources(end_of_test: threading.Event) -> None:
     snapshot = collect_one(
-        BlockedWire(replies(FOLLOWER), HEALTH_PATHS, end_of_test), *SOURCES, seconds=SHORTEST_DEADLINE
+        BlockedTransport(replies(FOLLOWER), HEALTH_PATHS, end_of_test), *SOURCES, seconds=SHORTEST_DEADLINE
     )
 
     assert snapshot[HEALTH].failure
@@ -187,17 +187,17 @@ def test_blocked_health_does_not_delay_other_sources(end_of_test: threading.Even
 
 
 def test_blocked_health_of_a_client_leaves_time_for_self(end_of_test: threading.Event) -> None:
-    wire = BlockedWire(replies(CLIENT), HEALTH_PATHS, end_of_test)
+    transport = BlockedTransport(replies(CLIENT), HEALTH_PATHS, end_of_test)
 
-    (snapshot,) = collect({KNOWN_CLIENT: wire}, [HEALTH, SELF], clock.now, SHORTEST_DEADLINE)
+    (snapshot,) = collect({KNOWN_CLIENT: transport}, [HEALTH, SELF], clock.now, SHORTEST_DEADLINE)
 
     assert snapshot[SELF].answer
-    assert dict(wire.requests)[SELF.path] <= (1 - polls.REUSE_SHARE) * SHORTEST_DEADLINE, "it waited for health"
+    assert dict(transport.requests)[SELF.path] <= (1 - polls.REUSE_SHARE) * SHORTEST_DEADLINE, "it waited for health"
 
 
 def test_answers_before_timeout_are_kept(end_of_test: threading.Event) -> None:
     snapshot = collect_one(
-        BlockedWire(replies(FOLLOWER), {MEMBERS.path}, end_of_test), *SOURCES, seconds=SHORTEST_DEADLINE
+        BlockedTransport(replies(FOLLOWER), {MEMBERS.path}, end_of_test), *SOURCES, seconds=SHORTEST_DEADLINE
     )
 
     assert snapshot[SELF].answer
@@ -206,7 +206,7 @@ def test_answers_before_timeout_are_kept(end_of_test: threading.Event) -> None:
 
 def test_agent_is_always_polled(end_of_test: threading.Event) -> None:
     # So a check never reports a verdict for lack of evidence, such as starting.
-    snapshot = collect_one(BlockedWire({}, {STALE_PATH}, end_of_test), HEALTH, seconds=SHORTEST_DEADLINE)
+    snapshot = collect_one(BlockedTransport({}, {STALE_PATH}, end_of_test), HEALTH, seconds=SHORTEST_DEADLINE)
 
     assert snapshot.last_poll_ended is not None
     assert snapshot.consecutive_failures == 1
@@ -214,16 +214,16 @@ def test_agent_is_always_polled(end_of_test: threading.Event) -> None:
 
 def test_later_poll_has_remaining_time() -> None:
     moving_clock = FakeClock()
-    wire = FakeWire(replies(FOLLOWER), moving_clock, takes=1.0)
+    transport = FakeTransport(replies(FOLLOWER), moving_clock, takes=1.0)
 
-    collect({AGENT: wire}, SOURCES, moving_clock, PATIENCE)
+    collect({AGENT: transport}, SOURCES, moving_clock, PATIENCE)
 
-    assert dict(wire.requests)[MEMBERS.path] <= PATIENCE - 1.0
+    assert dict(transport.requests)[MEMBERS.path] <= PATIENCE - 1.0
 
 
 def test_exception_becomes_failure_and_is_logged_once() -> None:
     with recorded_log("nomad_exporter.cli.check.polls") as records:
-        snapshot = collect_one(BrokenWire({}), HEALTH, SELF)
+        snapshot = collect_one(BrokenTransport({}), HEALTH, SELF)
 
     assert [vars(record)["fields"]["error"] for record in records] == ["RuntimeError"]
     assert snapshot[HEALTH].failure == snapshot[SELF].failure
@@ -232,11 +232,11 @@ def test_exception_becomes_failure_and_is_logged_once() -> None:
 
 def test_all_agents_are_polled_with_fewer_threads(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(polls, "MAX_THREADS", 2)
-    wires = {agent: FakeWire(replies(FOLLOWER)) for agent in agents("a", "b", "c", "d", "e")}
+    transports = {agent: FakeTransport(replies(FOLLOWER)) for agent in agents("a", "b", "c", "d", "e")}
 
-    snapshots = collect(wires, [HEALTH, SELF], clock.now, PATIENCE)
+    snapshots = collect(transports, [HEALTH, SELF], clock.now, PATIENCE)
 
-    assert [snapshot.agent for snapshot in snapshots] == list(wires)
+    assert [snapshot.agent for snapshot in snapshots] == list(transports)
     assert all(snapshot[HEALTH].answer and snapshot[SELF].answer for snapshot in snapshots)
 
 
@@ -252,9 +252,9 @@ def test_agent_whose_poll_never_began_is_not_blamed(
 ) -> None:
     monkeypatch.setattr(polls, "MAX_THREADS", 1)
     blocked, waiting = agents("blocked", "waiting")
-    wires = {blocked: BlockedWire({}, {STALE_PATH}, end_of_test), waiting: FakeWire(replies(FOLLOWER))}
+    transports = {blocked: BlockedTransport({}, {STALE_PATH}, end_of_test), waiting: FakeTransport(replies(FOLLOWER))}
 
-    first, second = collect(wires, [HEALTH], clock.now, SHORTEST_DEADLINE)
+    first, second = collect(transports, [HEALTH], clock.now, SHORTEST_DEADLINE)
 
     assert (first.consecutive_failures, second.consecutive_failures) == (1, 0)
     assert reason_of(second) is FailureReason.INTERNAL
@@ -262,11 +262,11 @@ def test_agent_whose_poll_never_began_is_not_blamed(
 
 def test_polls_share_the_time_if_threads_are_fewer(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(polls, "MAX_THREADS", 2)
-    wires = {agent: FakeWire(replies(FOLLOWER)) for agent in agents("a", "b", "c", "d", "e")}
+    transports = {agent: FakeTransport(replies(FOLLOWER)) for agent in agents("a", "b", "c", "d", "e")}
 
-    collect(wires, [HEALTH], clock.now, PATIENCE)
+    collect(transports, [HEALTH], clock.now, PATIENCE)
 
-    assert all(seconds <= PATIENCE / 3 for wire in wires.values() for _, seconds in wire.requests)
+    assert all(seconds <= PATIENCE / 3 for transport in transports.values() for _, seconds in transport.requests)
 
 
 def test_refused_threads_leave_agents_unpolled(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -275,4 +275,4 @@ def test_refused_threads_leave_agents_unpolled(monkeypatch: pytest.MonkeyPatch) 
 
     monkeypatch.setattr(threading.Thread, "start", refuse)
 
-    assert reason_of(collect_one(FakeWire(replies(FOLLOWER)), HEALTH)) is FailureReason.INTERNAL
+    assert reason_of(collect_one(FakeTransport(replies(FOLLOWER)), HEALTH)) is FailureReason.INTERNAL

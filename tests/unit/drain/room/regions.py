@@ -1,8 +1,8 @@
 """Made-up regions, and a read of their room."""
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.drain.room.model import Room
 from nomad_exporter.drain.room.read import read_room
-from nomad_exporter.drain.room.subject import Room
 from nomad_exporter.jobs.read.model import Jobs
 from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.nodes.judge.all_nodes import judge_nodes

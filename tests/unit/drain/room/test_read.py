@@ -4,7 +4,7 @@ import pytest
 
 from nomad_exporter.drain.read import layout
 from nomad_exporter.drain.room import read
-from nomad_exporter.drain.room.subject import MAX_CLIENTS, Exemption
+from nomad_exporter.drain.room.model import MAX_CLIENTS, Exemption
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.reply import Reply
 from tests.support.job_reports import job_key

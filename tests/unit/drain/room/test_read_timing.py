@@ -4,8 +4,8 @@ from datetime import UTC, datetime
 
 import pytest
 
+from nomad_exporter.drain.room.model import LossShortage, Room
 from nomad_exporter.drain.room.read import is_calm
-from nomad_exporter.drain.room.subject import LossShortage, Room
 from nomad_exporter.jobs.read.model import DeploymentStatus
 from nomad_exporter.nodes.judge.ephemeral import EphemeralNodes
 from nomad_exporter.nodes.read.node import Drain

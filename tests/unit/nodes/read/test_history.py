@@ -14,7 +14,7 @@ from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources.node import node_path
 from tests.support import recordings
-from tests.support.answers import REFUSED, FakeClock, FakeWire
+from tests.support.answers import REFUSED, FakeClock, FakeTransport
 from tests.support.node_lists import down, node
 
 RECORDED = Reply(200, recordings.read_nodes("workloads/leader/node-c4.json").body)
@@ -82,16 +82,16 @@ def test_newest_losses_are_preferred_above_the_limit():
 
 def test_search_goes_on_in_the_next_read_and_is_never_repeated():
     clock = FakeClock()
-    wire = FakeWire(replies(a=RECORDED, b=RECORDED, c=RECORDED), clock, takes=1.0)
+    transport = FakeTransport(replies(a=RECORDED, b=RECORDED, c=RECORDED), clock, takes=1.0)
 
-    first = read_nodes(Session(wire.get, clock, 4.0), None)
-    second = read_nodes(Session(wire.get, clock, 4.0), first)
+    first = read_nodes(Session(transport.get, clock, 4.0), None)
+    second = read_nodes(Session(transport.get, clock, 4.0), first)
 
     assert (len(first.listed), first.history.has_result) == (3, False)
     assert second.history.has_result
     assert second.history.found == dict.fromkeys("abc", RECORDED_HISTORY)
-    assert read_nodes(Session(wire.get, clock, 4.0), second) is second
-    assert wire.paths == [FIRST_PAGE, node_path("a"), node_path("b"), FIRST_PAGE, node_path("c"), FIRST_PAGE]
+    assert read_nodes(Session(transport.get, clock, 4.0), second) is second
+    assert transport.paths == [FIRST_PAGE, node_path("a"), node_path("b"), FIRST_PAGE, node_path("c"), FIRST_PAGE]
 
 
 @pytest.mark.parametrize(
@@ -100,25 +100,25 @@ def test_search_goes_on_in_the_next_read_and_is_never_repeated():
     ids=["purged", "no JSON", "null events", "no events"],
 )
 def test_node_without_a_history_is_skipped(reply):
-    wire = FakeWire(replies(a=reply, b=RECORDED))
+    transport = FakeTransport(replies(a=reply, b=RECORDED))
 
-    nodes = read_nodes(Session(wire.get, FakeClock(), 4.0), None)
+    nodes = read_nodes(Session(transport.get, FakeClock(), 4.0), None)
 
     assert nodes.history.has_result
     assert nodes.history.found == {"b": RECORDED_HISTORY}
 
 
 def test_failed_request_keeps_the_list_and_is_retried_a_few_times(caplog):
-    wire = FakeWire(replies(a=RECORDED, b=REFUSED))
+    transport = FakeTransport(replies(a=RECORDED, b=REFUSED))
     nodes = None
     for _ in range(MAX_FAILURES + 2):
-        nodes = read_nodes(Session(wire.get, FakeClock(), 4.0), nodes)
+        nodes = read_nodes(Session(transport.get, FakeClock(), 4.0), nodes)
         assert len(nodes.listed) == 2
 
-    assert wire.paths.count(node_path("b")) == MAX_FAILURES
+    assert transport.paths.count(node_path("b")) == MAX_FAILURES
     assert nodes.history.has_result
     assert caplog.messages == ["cannot read the events of nodes, so replaced nodes may count as lost"]
 
 
 def test_failure_of_the_list_is_the_failure_of_the_read():
-    assert read_nodes(Session(FakeWire({FIRST_PAGE: REFUSED}).get, FakeClock(), 4.0), None) == REFUSED
+    assert read_nodes(Session(FakeTransport({FIRST_PAGE: REFUSED}).get, FakeClock(), 4.0), None) == REFUSED

@@ -13,7 +13,7 @@ from nomad_exporter.nodes.read.source import FIRST_PAGE, NODE_LIST, NODES_LIMIT,
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import Reply
-from tests.support.answers import REFUSED, FakeClock, FakeWire
+from tests.support.answers import REFUSED, FakeClock, FakeTransport
 from tests.support.recordings import read_nodes
 
 TOKEN = "e2b9e0fe-239b-7dbc-4ca6-cc4dd9f8e94a"
@@ -32,8 +32,10 @@ PAGES = {
 }
 
 
-def poll(wire: FakeWire, previous: Nodes | None = None, seconds: float = 4.0, clock: FakeClock | None = None) -> Any:
-    return read_node_list(Session(wire.get, clock or FakeClock(), seconds), previous)
+def poll(
+    transport: FakeTransport, previous: Nodes | None = None, seconds: float = 4.0, clock: FakeClock | None = None
+) -> Any:
+    return read_node_list(Session(transport.get, clock or FakeClock(), seconds), previous)
 
 
 def listing(*nodes: Any) -> Reply:
@@ -84,7 +86,7 @@ def test_index_is_optional_and_has_64_bits(header: bytes, index: int | None) -> 
 
 
 def test_pages_are_joined() -> None:
-    answer = poll(FakeWire(PAGES))
+    answer = poll(FakeTransport(PAGES))
     whole = NODE_LIST.read(recorded("workloads/leader/nodes.json"))
 
     assert isinstance(whole, Nodes)
@@ -92,30 +94,30 @@ def test_pages_are_joined() -> None:
 
 
 def test_unchanged_index_needs_one_request() -> None:
-    wire = FakeWire(PAGES)
-    first = poll(wire)
-    second = poll(wire, first)
+    transport = FakeTransport(PAGES)
+    first = poll(transport)
+    second = poll(transport, first)
 
     assert second is first
-    assert wire.paths == [FIRST_PAGE, SECOND_PAGE, FIRST_PAGE]
+    assert transport.paths == [FIRST_PAGE, SECOND_PAGE, FIRST_PAGE]
 
 
 def test_changed_index_reads_all_pages_again() -> None:
-    wire = FakeWire(PAGES)
-    poll(wire, Nodes((), index=72))
+    transport = FakeTransport(PAGES)
+    poll(transport, Nodes((), index=72))
 
-    assert wire.paths == [FIRST_PAGE, SECOND_PAGE]
+    assert transport.paths == [FIRST_PAGE, SECOND_PAGE]
 
 
 def test_whole_list_of_an_old_version_needs_no_other_page() -> None:
-    wire = FakeWire({FIRST_PAGE: recorded("workloads/leader/nodes.json")})
+    transport = FakeTransport({FIRST_PAGE: recorded("workloads/leader/nodes.json")})
 
-    assert len(poll(wire).current) == 4
-    assert wire.paths == [FIRST_PAGE]
+    assert len(poll(transport).current) == 4
+    assert transport.paths == [FIRST_PAGE]
 
 
 def test_list_without_a_leader_says_nothing() -> None:
-    failure = poll(FakeWire({FIRST_PAGE: recorded("workloads-no-leader/candidate/nodes-stale.json")}))
+    failure = poll(FakeTransport({FIRST_PAGE: recorded("workloads-no-leader/candidate/nodes-stale.json")}))
 
     assert (failure.reason, failure.is_leaderless) == (FailureReason.STATUS, True)
 
@@ -129,7 +131,7 @@ def test_list_without_a_leader_says_nothing() -> None:
 )
 def test_missing_page_is_a_failure(takes: float, reply: Reply | Failure, reason: FailureReason) -> None:
     clock = FakeClock()
-    failure = poll(FakeWire({**PAGES, SECOND_PAGE: reply}, clock, takes), clock=clock)
+    failure = poll(FakeTransport({**PAGES, SECOND_PAGE: reply}, clock, takes), clock=clock)
 
     assert (failure.reason, failure.has_partial_response) == (reason, True)
 
@@ -140,7 +142,7 @@ def test_long_list_gets_more_time_for_each_page(takes: float, is_complete: bool)
     pages = {path: Reply(200, b"[]", {b"x-nomad-nexttoken": b"%d" % number}) for number, path in enumerate(paths)}
     clock = FakeClock()
 
-    outcome = poll(FakeWire({**pages, paths[-1]: listing()}, clock, takes), clock=clock)
+    outcome = poll(FakeTransport({**pages, paths[-1]: listing()}, clock, takes), clock=clock)
 
     assert isinstance(outcome, Nodes) == is_complete
 
@@ -148,11 +150,11 @@ def test_long_list_gets_more_time_for_each_page(takes: float, is_complete: bool)
 def test_endless_pages_are_refused() -> None:
     endless = Reply(200, b"[]", {b"x-nomad-nexttoken": TOKEN.encode()})
 
-    assert poll(FakeWire({FIRST_PAGE: endless, SECOND_PAGE: endless})).reason is FailureReason.TOO_LARGE
+    assert poll(FakeTransport({FIRST_PAGE: endless, SECOND_PAGE: endless})).reason is FailureReason.TOO_LARGE
 
 
 def test_too_many_nodes_are_refused() -> None:
-    failure = poll(FakeWire({FIRST_PAGE: Reply(200, b"[" + b"{}," * NODES_LIMIT + b"{}]")}))
+    failure = poll(FakeTransport({FIRST_PAGE: Reply(200, b"[" + b"{}," * NODES_LIMIT + b"{}]")}))
 
     assert failure == Failure(FailureReason.TOO_LARGE, "more than 40000 nodes")
 
@@ -201,6 +203,6 @@ def test_node_is_decoded_again_only_if_it_was_modified(change: dict[str, Any], i
 def test_list_with_a_lower_index_counts_only_if_the_leader_has_gone_back_too(
     of_leader: Reply, is_believed: bool
 ) -> None:
-    wire = FakeWire({FIRST_PAGE: listing(), "/v1/nodes?per_page=1&prefix=00000000": of_leader})
+    transport = FakeTransport({FIRST_PAGE: listing(), "/v1/nodes?per_page=1&prefix=00000000": of_leader})
 
-    assert isinstance(poll(wire, Nodes((), index=90)), Nodes) is is_believed
+    assert isinstance(poll(transport, Nodes((), index=90)), Nodes) is is_believed

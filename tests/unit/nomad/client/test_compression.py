@@ -12,7 +12,7 @@ import pytest
 
 from nomad_exporter.agents.poller import take_reading
 from nomad_exporter.nodes.read.source import NODE_LIST, read_node_list
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import KIB
@@ -37,8 +37,8 @@ def encoded(body: bytes, encoding: bytes = b"gzip", status_line: bytes = OK) -> 
 
 def receive(response: bytes, *, accepts_gzip: bool = True) -> Reply | Failure:
     """Return the outcome of a request to an agent that sends these bytes."""
-    with scripted(sending(response)) as address, transport(address) as wire:
-        return wire.get(NODE_LIST.path, PATIENCE, LIMIT, accepts_gzip=accepts_gzip)
+    with scripted(sending(response)) as address, transport(address) as sender:
+        return sender.get(NODE_LIST.path, PATIENCE, LIMIT, accepts_gzip=accepts_gzip)
 
 
 def in_chunks_of_one_byte(body: bytes) -> bytes:
@@ -116,8 +116,8 @@ def test_damaged_stream_is_a_named_failure(body: bytes) -> None:
     ],
 )
 def test_stream_with_too_little_or_too_much_content_fails_the_poll(body: bytes) -> None:
-    with scripted(sending(encoded(body))) as address, transport(address) as wire:
-        reading = take_reading(NODES, lambda session: read_node_list(session, None), wire, FakeClock(), PATIENCE)
+    with scripted(sending(encoded(body))) as address, transport(address) as sender:
+        reading = take_reading(NODES, lambda session: read_node_list(session, None), sender, FakeClock(), PATIENCE)
 
     assert reading.outcome.reason is FailureReason.DECODE
 
@@ -149,9 +149,9 @@ def test_only_the_request_for_the_nodes_asks_for_gzip() -> None:
             requests.append(connection.recv(64 * KIB))
             connection.sendall(encoded(STREAM))
 
-    with scripted(respond) as address, transport(address) as wire:
-        reading = take_reading(NODES, lambda session: read_node_list(session, None), wire, FakeClock(), PATIENCE)
-        other = wire.get("/v1/agent/self", PATIENCE)
+    with scripted(respond) as address, transport(address) as sender:
+        reading = take_reading(NODES, lambda session: read_node_list(session, None), sender, FakeClock(), PATIENCE)
+        other = sender.get("/v1/agent/self", PATIENCE)
 
     assert b"\r\nAccept-Encoding: gzip\r\n" in requests[0]
     assert [node.name for node in reading.outcome.listed] == ["worker-1"]

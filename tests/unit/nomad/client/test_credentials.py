@@ -67,7 +67,7 @@ def test_file_is_read_once_for_all_agents(token_file: Path, monkeypatch: pytest.
 
 
 def test_rejected_token_is_read_at_once(token_file: Path) -> None:
-    shared = SharedCredentials(token_seconds=PATIENCE, patience=PATIENCE)
+    shared = SharedCredentials(token_seconds=PATIENCE, max_wait=PATIENCE)
     shared.token(token_file, later())
     token_file.write_text("new")
 
@@ -169,7 +169,7 @@ def reading_threads() -> set[threading.Thread]:
 
 
 def kept_credentials() -> SharedCredentials:
-    return SharedCredentials(token_seconds=0, tls_seconds=0, patience=PATIENCE, can_keep_threads=True)
+    return SharedCredentials(token_seconds=0, tls_seconds=0, max_wait=PATIENCE, can_keep_threads=True)
 
 
 def test_one_thread_checks_the_tls_files_for_all_polls(monkeypatch: pytest.MonkeyPatch) -> None:

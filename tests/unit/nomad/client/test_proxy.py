@@ -34,8 +34,8 @@ PASSWORD = "Basic dXNlcjpwYXNzd29yZA=="
 def poll(address: Address, proxy: Proxy, tls: Tls = Tls(), seconds: float = PATIENCE) -> AgentSelf | Failure:  # noqa: B008  # Frozen.
     with contextlib.closing(
         Transport(Agent("s1", address, tls=tls, proxy=proxy), fresh_credentials(), Network())
-    ) as wire:
-        return SELF.poll(Session(wire.get, now, seconds))
+    ) as transport:
+        return SELF.poll(Session(transport.get, now, seconds))
 
 
 def test_proxy_forwards_requests_to_agent_without_tls() -> None:

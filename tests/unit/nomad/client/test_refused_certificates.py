@@ -67,8 +67,8 @@ def transport(agent: Script, tls: Tls) -> Iterator[Transport]:
         yield opened
 
 
-def get(wire: Transport, seconds: float = PATIENCE) -> Reply | Failure:
-    return wire.get(SELF.path, seconds)
+def get(sender: Transport, seconds: float = PATIENCE) -> Reply | Failure:
+    return sender.get(SELF.path, seconds)
 
 
 def context(ca: trustme.CA, not_after: datetime, name: str = LOOPBACK) -> ssl.SSLContext:
@@ -97,53 +97,53 @@ def test_expiry_of_expired_certificate_is_read_without_a_request(
     expired: ssl.SSLContext, ca_file: Path, client_files: tuple[Path, Path]
 ) -> None:
     agent, (cert_file, key_file) = TlsAgent(expired), client_files
-    with transport(agent, Tls(ca_file=ca_file, cert_file=cert_file, key_file=key_file)) as wire:
-        assert get(wire) == EXPIRED
-        assert wire.certificates.peer[0].expires == PAST.timestamp()
+    with transport(agent, Tls(ca_file=ca_file, cert_file=cert_file, key_file=key_file)) as sender:
+        assert get(sender) == EXPIRED
+        assert sender.certificates.peer[0].expires == PAST.timestamp()
 
     assert (agent.requests, agent.client_certificates) == ([b""], [None])
 
 
 def test_expiry_of_untrusted_certificate_is_read(untrusted: ssl.SSLContext, ca_file: Path) -> None:
     agent = TlsAgent(untrusted)
-    with transport(agent, Tls(ca_file=ca_file)) as wire:
-        assert get(wire) == UNTRUSTED
-        assert wire.certificates.peer[0].expires == FUTURE.timestamp()
+    with transport(agent, Tls(ca_file=ca_file)) as sender:
+        assert get(sender) == UNTRUSTED
+        assert sender.certificates.peer[0].expires == FUTURE.timestamp()
 
     assert agent.requests == [b""]
 
 
 def test_expiry_of_certificate_for_another_name_is_read(ca: trustme.CA, ca_file: Path) -> None:
     agent = TlsAgent(context(ca, FUTURE, "client.global.nomad"))
-    with transport(agent, Tls(ca_file=ca_file, server_name="server.global.nomad")) as wire:
-        get(wire)
-        assert wire.certificates.peer[0].expires == FUTURE.timestamp()
+    with transport(agent, Tls(ca_file=ca_file, server_name="server.global.nomad")) as sender:
+        get(sender)
+        assert sender.certificates.peer[0].expires == FUTURE.timestamp()
 
 
 def test_refused_certificate_replaces_the_expiry_of_a_valid_one(
     valid: ssl.SSLContext, expired: ssl.SSLContext, ca_file: Path
 ) -> None:
-    with transport(TlsAgent(valid, expired), Tls(ca_file=ca_file)) as wire:
-        assert get(wire) == Reply(200, b"{}")
-        assert wire.certificates.peer[0].expires == FUTURE.timestamp()
-        assert get(wire) == EXPIRED
-        assert wire.certificates.peer[0].expires == PAST.timestamp()
+    with transport(TlsAgent(valid, expired), Tls(ca_file=ca_file)) as sender:
+        assert get(sender) == Reply(200, b"{}")
+        assert sender.certificates.peer[0].expires == FUTURE.timestamp()
+        assert get(sender) == EXPIRED
+        assert sender.certificates.peer[0].expires == PAST.timestamp()
 
 
 def test_expiry_is_read_once_while_the_same_failure_lasts(expired: ssl.SSLContext, ca_file: Path) -> None:
     agent = TlsAgent(expired)
-    with transport(agent, Tls(ca_file=ca_file)) as wire:
-        assert [get(wire) for _ in range(3)] == [EXPIRED] * 3
-        assert wire.certificates.peer[0].expires == PAST.timestamp()
+    with transport(agent, Tls(ca_file=ca_file)) as sender:
+        assert [get(sender) for _ in range(3)] == [EXPIRED] * 3
+        assert sender.certificates.peer[0].expires == PAST.timestamp()
 
     assert agent.connections == 4
 
 
 def test_expiry_is_read_again_after_a_success(valid: ssl.SSLContext, expired: ssl.SSLContext, ca_file: Path) -> None:
     agent = TlsAgent(expired, expired, valid, expired)
-    with transport(agent, Tls(ca_file=ca_file)) as wire:
-        assert [get(wire), get(wire), get(wire), get(wire)] == [EXPIRED, Reply(200, b"{}"), EXPIRED, EXPIRED]
-        assert wire.certificates.peer[0].expires == PAST.timestamp()
+    with transport(agent, Tls(ca_file=ca_file)) as sender:
+        assert [get(sender), get(sender), get(sender), get(sender)] == [EXPIRED, Reply(200, b"{}"), EXPIRED, EXPIRED]
+        assert sender.certificates.peer[0].expires == PAST.timestamp()
 
     assert agent.connections == 6
 
@@ -152,9 +152,9 @@ def test_expiry_is_read_again_after_another_failure(
     untrusted: ssl.SSLContext, expired: ssl.SSLContext, ca_file: Path
 ) -> None:
     agent = TlsAgent(expired, expired, untrusted, untrusted, expired)
-    with transport(agent, Tls(ca_file=ca_file)) as wire:
-        assert [get(wire), get(wire), get(wire)] == [EXPIRED, UNTRUSTED, EXPIRED]
-        assert wire.certificates.peer[0].expires == PAST.timestamp()
+    with transport(agent, Tls(ca_file=ca_file)) as sender:
+        assert [get(sender), get(sender), get(sender)] == [EXPIRED, UNTRUSTED, EXPIRED]
+        assert sender.certificates.peer[0].expires == PAST.timestamp()
 
     assert agent.connections == 6
 
@@ -164,21 +164,21 @@ def test_expiry_is_read_again_with_new_tls_files(
 ) -> None:
     file, agent = tmp_path / "ca.pem", TlsAgent(untrusted)
     file.write_bytes(ca_file.read_bytes())
-    with transport(agent, Tls(ca_file=file)) as wire:
-        assert get(wire) == UNTRUSTED
+    with transport(agent, Tls(ca_file=file)) as sender:
+        assert get(sender) == UNTRUSTED
         (tmp_path / "new.pem").write_bytes(other_ca_file.read_bytes())
         (tmp_path / "new.pem").rename(file)
-        assert get(wire) == UNTRUSTED
-        assert wire.certificates.peer[0].expires == FUTURE.timestamp()
+        assert get(sender) == UNTRUSTED
+        assert sender.certificates.peer[0].expires == FUTURE.timestamp()
 
 
 def test_expiry_is_unknown_if_the_second_handshake_fails(
     valid: ssl.SSLContext, expired: ssl.SSLContext, ca_file: Path
 ) -> None:
-    with transport(TlsAgent(valid, expired, None), Tls(ca_file=ca_file)) as wire:
-        get(wire)
-        assert get(wire) == EXPIRED
-        assert wire.certificates.peer == ()
+    with transport(TlsAgent(valid, expired, None), Tls(ca_file=ca_file)) as sender:
+        get(sender)
+        assert get(sender) == EXPIRED
+        assert sender.certificates.peer == ()
 
 
 def test_expiry_is_read_again_if_there_was_no_time(expired: ssl.SSLContext, ca_file: Path) -> None:
@@ -190,12 +190,12 @@ def test_expiry_is_read_again_if_there_was_no_time(expired: ssl.SSLContext, ca_f
         else:
             agent(connection, stopping)
 
-    with transport(script, Tls(ca_file=ca_file)) as wire:
-        assert get(wire, seconds=SHORTEST_DEADLINE) == EXPIRED
-        assert wire.certificates.peer == ()
+    with transport(script, Tls(ca_file=ca_file)) as sender:
+        assert get(sender, seconds=SHORTEST_DEADLINE) == EXPIRED
+        assert sender.certificates.peer == ()
         over.set()
-        assert get(wire) == EXPIRED
-        assert wire.certificates.peer[0].expires == PAST.timestamp()
+        assert get(sender) == EXPIRED
+        assert sender.certificates.peer[0].expires == PAST.timestamp()
 
 
 def stalling_after(first: ssl.SSLContext) -> tuple[Script, threading.Event]:
@@ -214,22 +214,22 @@ def stalling_after(first: ssl.SSLContext) -> tuple[Script, threading.Event]:
 
 def test_second_handshake_ends_with_the_timeout_of_the_request(expired: ssl.SSLContext, ca_file: Path) -> None:
     script, stalled = stalling_after(expired)
-    with transport(script, Tls(ca_file=ca_file)) as wire:
+    with transport(script, Tls(ca_file=ca_file)) as sender:
         began = time.monotonic()
-        assert get(wire, seconds=SHORTEST_DEADLINE) == EXPIRED
+        assert get(sender, seconds=SHORTEST_DEADLINE) == EXPIRED
         assert time.monotonic() - began < PATIENCE / 2
-        assert wire.certificates.peer == ()
+        assert sender.certificates.peer == ()
 
     assert stalled.is_set()
 
 
 def test_closed_transport_ends_the_second_handshake(expired: ssl.SSLContext, ca_file: Path) -> None:
     script, stalled = stalling_after(expired)
-    with transport(script, Tls(ca_file=ca_file)) as wire:
-        thread = threading.Thread(target=get, args=(wire,))
+    with transport(script, Tls(ca_file=ca_file)) as sender:
+        thread = threading.Thread(target=get, args=(sender,))
         thread.start()
         assert stalled.wait(PATIENCE)
-        wire.close()
+        sender.close()
         thread.join(PATIENCE / 2)
         assert not thread.is_alive()
 
@@ -244,16 +244,16 @@ def test_agent_that_requires_a_client_certificate_shows_its_own_in_tls_1_3(
     verifying = context(ca, PAST)
     ca.configure_trust(verifying)
     verifying.verify_mode, verifying.maximum_version = ssl.CERT_REQUIRED, version
-    with transport(TlsAgent(verifying), Tls(ca_file=ca_file)) as wire:
-        assert get(wire) == EXPIRED
-        assert [leaf.expires for leaf in wire.certificates.peer[:1]] == expiries
+    with transport(TlsAgent(verifying), Tls(ca_file=ca_file)) as sender:
+        assert get(sender) == EXPIRED
+        assert [leaf.expires for leaf in sender.certificates.peer[:1]] == expiries
 
 
 def test_skip_verify_has_one_connection(expired: ssl.SSLContext) -> None:
     agent = TlsAgent(expired)
-    with transport(agent, Tls(skip_verify=True)) as wire:
-        assert get(wire) == Reply(200, b"{}")
-        assert wire.certificates.peer[0].expires == PAST.timestamp()
+    with transport(agent, Tls(skip_verify=True)) as sender:
+        assert get(sender) == Reply(200, b"{}")
+        assert sender.certificates.peer[0].expires == PAST.timestamp()
 
     assert agent.connections == 1
 
@@ -261,9 +261,9 @@ def test_skip_verify_has_one_connection(expired: ssl.SSLContext) -> None:
 @pytest.mark.usefixtures("without_search_for_limit")
 def test_other_failure_keeps_the_expiry(valid: ssl.SSLContext, ca_file: Path) -> None:
     agent = TlsAgent(valid, None)
-    with transport(agent, Tls(ca_file=ca_file)) as wire:
-        get(wire)
-        assert isinstance(get(wire), Failure)
-        assert wire.certificates.peer[0].expires == FUTURE.timestamp()
+    with transport(agent, Tls(ca_file=ca_file)) as sender:
+        get(sender)
+        assert isinstance(get(sender), Failure)
+        assert sender.certificates.peer[0].expires == FUTURE.timestamp()
 
     assert agent.connections == 2

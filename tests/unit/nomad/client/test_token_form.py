@@ -51,7 +51,7 @@ def test_commands_warn_once(line: str, place: str, tmp_path: Path, monkeypatch: 
 
 def test_file_in_use_warns_once_for_each_content(tmp_path: Path) -> None:
     file, warnings = tmp_path / "token", []
-    shared = SharedCredentials(patience=PATIENCE, warn=warnings.append)
+    shared = SharedCredentials(max_wait=PATIENCE, warn=warnings.append)
     for content in ("'a'", "'a'", UUID, "'b'"):
         file.write_text(content)
         assert shared.token(file, time.monotonic() + PATIENCE, force=True) == content

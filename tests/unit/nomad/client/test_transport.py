@@ -202,10 +202,10 @@ def test_token_file_takes_precedence_over_token(tmp_path: Path) -> None:
 
 def test_token_file_is_read_for_every_request(tmp_path: Path) -> None:
     file = tmp_path / "token"
-    with RecordedAgent(SERVER) as agent, transport(agent.address, Credentials(token_file=file)) as wire:
+    with RecordedAgent(SERVER) as agent, transport(agent.address, Credentials(token_file=file)) as sender:
         for token in ("old", "new"):
             file.write_text(token)
-            wire.get(SELF.path, PATIENCE)
+            sender.get(SELF.path, PATIENCE)
 
     assert [headers["x-nomad-token"] for _, headers in agent.requests] == ["old", "new"]
 
@@ -266,10 +266,10 @@ def test_rejected_token_is_not_retried_if_unchanged(tmp_path: Path) -> None:
 def test_unusable_token_file_keeps_the_previous_token(tmp_path: Path, damage: Callable[[Path], object]) -> None:
     file = tmp_path / "token"
     file.write_text("last")
-    with RecordedAgent(SERVER) as agent, transport(agent.address, Credentials(token_file=file)) as wire:
-        wire.get(SELF.path, PATIENCE)
+    with RecordedAgent(SERVER) as agent, transport(agent.address, Credentials(token_file=file)) as sender:
+        sender.get(SELF.path, PATIENCE)
         damage(file)
-        wire.get(SELF.path, PATIENCE)
+        sender.get(SELF.path, PATIENCE)
 
     assert [headers["x-nomad-token"] for _, headers in agent.requests] == ["last", "last"]
 
@@ -306,10 +306,10 @@ def test_password_with_invalid_unicode_is_sent_as_bytes() -> None:
 def test_unprintable_token_keeps_the_previous_token(tmp_path: Path) -> None:
     file = tmp_path / "token"
     file.write_text("last")
-    with RecordedAgent(SERVER) as agent, transport(agent.address, Credentials(token_file=file)) as wire:
-        wire.get(SELF.path, PATIENCE)
+    with RecordedAgent(SERVER) as agent, transport(agent.address, Credentials(token_file=file)) as sender:
+        sender.get(SELF.path, PATIENCE)
         file.write_text("two\nlines")
-        reply = wire.get(SELF.path, PATIENCE)
+        reply = sender.get(SELF.path, PATIENCE)
 
     assert reply == recorded(SERVER)
 
@@ -345,8 +345,8 @@ NOTHING = b""
 
 def test_connection_is_reused() -> None:
     agent = KeepAliveAgent([COMPLETE, COMPLETE, COMPLETE])
-    with scripted(agent) as address, transport(address) as wire:
-        replies = [wire.get(path, PATIENCE) for path in ("/1", "/2", "/3")]
+    with scripted(agent) as address, transport(address) as sender:
+        replies = [sender.get(path, PATIENCE) for path in ("/1", "/2", "/3")]
 
     assert replies == [Reply(200, b"body")] * 3
     assert agent.paths() == [[b"/1", b"/2", b"/3"]]
@@ -354,8 +354,8 @@ def test_connection_is_reused() -> None:
 
 def test_tls_connection_is_reused(ca_file: Path, server_context: ServerContext) -> None:
     context = server_context()
-    with tls_agent(context) as address, transport(address, tls=Tls(ca_file=ca_file)) as wire:
-        replies = [wire.get(SELF.path, PATIENCE) for _ in range(2)]
+    with tls_agent(context) as address, transport(address, tls=Tls(ca_file=ca_file)) as sender:
+        replies = [sender.get(SELF.path, PATIENCE) for _ in range(2)]
 
     assert replies == [recorded(SERVER)] * 2
     assert context.session_stats()["accept_good"] == 1
@@ -363,20 +363,20 @@ def test_tls_connection_is_reused(ca_file: Path, server_context: ServerContext) 
 
 def test_request_is_retried_if_reused_connection_closes() -> None:
     agent = KeepAliveAgent([COMPLETE, NOTHING], [COMPLETE])
-    with scripted(agent) as address, transport(address) as wire:
-        replies = [wire.get(path, PATIENCE) for path in ("/1", "/2")]
+    with scripted(agent) as address, transport(address) as sender:
+        replies = [sender.get(path, PATIENCE) for path in ("/1", "/2")]
 
     assert replies == [Reply(200, b"body")] * 2
     assert agent.paths() == [[b"/1", b"/2"], [b"/2"]]
-    assert wire.closures == 1
+    assert sender.closures == 1
 
 
 @pytest.mark.usefixtures("without_search_for_limit")
 def test_request_is_retried_only_once() -> None:
     agent = KeepAliveAgent([COMPLETE, NOTHING], [NOTHING], [COMPLETE])
-    with scripted(agent) as address, transport(address) as wire:
-        wire.get("/1", PATIENCE)
-        failure = wire.get("/2", PATIENCE)
+    with scripted(agent) as address, transport(address) as sender:
+        sender.get("/1", PATIENCE)
+        failure = sender.get("/2", PATIENCE)
 
     assert failure == CLOSED
     assert agent.paths() == [[b"/1", b"/2"], [b"/2"]]
@@ -385,8 +385,8 @@ def test_request_is_retried_only_once() -> None:
 @pytest.mark.usefixtures("without_search_for_limit")
 def test_request_on_new_connection_is_not_retried() -> None:
     agent = KeepAliveAgent([NOTHING], [COMPLETE])
-    with scripted(agent) as address, transport(address) as wire:
-        failure = wire.get("/1", PATIENCE)
+    with scripted(agent) as address, transport(address) as sender:
+        failure = sender.get("/1", PATIENCE)
 
     assert failure == CLOSED
     assert agent.paths() == [[b"/1"]]
@@ -394,8 +394,8 @@ def test_request_on_new_connection_is_not_retried() -> None:
 
 def test_closed_new_connection_is_retried_in_search_of_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("nomad_exporter.nomad.client.connection_limit.RETRY_SECONDS", PATIENCE)
-    with scripted(KeepAliveAgent([NOTHING], [COMPLETE])) as address, transport(address) as wire:
-        assert wire.get("/1", PATIENCE) == Reply(200, b"body")
+    with scripted(KeepAliveAgent([NOTHING], [COMPLETE])) as address, transport(address) as sender:
+        assert sender.get("/1", PATIENCE) == Reply(200, b"body")
 
 
 @pytest.mark.parametrize(("role", "outcome"), [("server", Reply(200, b"body")), ("client", CLOSED)])
@@ -432,10 +432,10 @@ def test_cut_off_handshake_is_the_limit_only_if_the_agent_ends_tls(
 
     with (
         scripted(answer_only_the_first_message) as address,
-        transport(https(address), tls=Tls(ca_file=ca_file)) as wire,
+        transport(https(address), tls=Tls(ca_file=ca_file)) as sender,
     ):
-        wire.has_own_tls = has_own_tls
-        assert wire.get("/", PATIENCE) == outcome
+        sender.has_own_tls = has_own_tls
+        assert sender.get("/", PATIENCE) == outcome
 
 
 @pytest.mark.parametrize("terminates_tls", [False, True])
@@ -455,12 +455,12 @@ def test_dead_agent_behind_a_proxy_is_not_at_its_limit(
 
 def test_closed_idle_connection_is_replaced() -> None:
     agent = KeepAliveAgent([OK + b"Connection: close\r\nContent-Length: 4\r\n\r\nbody"], [COMPLETE])
-    with scripted(agent) as address, transport(address) as wire:
-        replies = [wire.get(path, PATIENCE) for path in ("/1", "/2")]
+    with scripted(agent) as address, transport(address) as sender:
+        replies = [sender.get(path, PATIENCE) for path in ("/1", "/2")]
 
     assert replies == [Reply(200, b"body")] * 2
     assert agent.paths() == [[b"/1"], [b"/2"]]
-    assert wire.closures == 0, "the agent said so before"
+    assert sender.closures == 0, "the agent said so before"
 
 
 def test_connection_that_ended_while_idle_is_noticed() -> None:
@@ -472,12 +472,12 @@ def test_connection_that_ended_while_idle_is_noticed() -> None:
         connection.shutdown(socket.SHUT_RDWR)
         ended.set()
 
-    with scripted(script) as address, transport(address) as wire:
-        wire.get("/1", PATIENCE)
+    with scripted(script) as address, transport(address) as sender:
+        sender.get("/1", PATIENCE)
         assert ended.wait(PATIENCE)
-        wire.get("/2", PATIENCE)
+        sender.get("/2", PATIENCE)
 
-    assert wire.closures == 1
+    assert sender.closures == 1
 
 
 @pytest.fixture
@@ -489,21 +489,21 @@ def no_age(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.usefixtures("no_age")
 def test_old_connection_is_replaced() -> None:
     agent = KeepAliveAgent([COMPLETE, NOTHING], [COMPLETE, NOTHING])
-    with scripted(agent) as address, transport(address) as wire:
-        replies = [wire.get(path, PATIENCE) for path in ("/1", "/2")]
+    with scripted(agent) as address, transport(address) as sender:
+        replies = [sender.get(path, PATIENCE) for path in ("/1", "/2")]
 
     assert replies == [Reply(200, b"body")] * 2
     assert agent.paths() == [[b"/1"], [b"/2"]]
-    assert wire.closures == 0, "the exporter closed it"
+    assert sender.closures == 0, "the exporter closed it"
 
 
 @pytest.mark.usefixtures("no_age")
 def test_old_connection_stays_in_use_while_the_name_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
     agent = KeepAliveAgent([COMPLETE, COMPLETE])
-    with scripted(agent) as address, transport(replace(address, host="localhost")) as wire:
-        wire.get("/1", PATIENCE)
+    with scripted(agent) as address, transport(replace(address, host="localhost")) as sender:
+        sender.get("/1", PATIENCE)
         monkeypatch.setattr("nomad_exporter.nomad.client.connections.resolve", unknown_name)
-        reply = wire.get("/2", PATIENCE)
+        reply = sender.get("/2", PATIENCE)
 
     assert reply == Reply(200, b"body")
     assert agent.paths() == [[b"/1", b"/2"]]
@@ -516,12 +516,12 @@ TOO_MANY = b"HTTP/1.1 429 No\r\nContent-Length: 50\r\n\r\nYour IP is issuing too
 @pytest.mark.parametrize("rejection", [NOTHING, TOO_MANY], ids=["closed", "429"])
 def test_old_connection_stays_in_use_while_the_agent_rejects_new_connections(rejection):
     agent = KeepAliveAgent([COMPLETE] * 3, [rejection], [rejection])
-    with scripted(agent) as address, transport(address) as wire:
-        replies = [wire.get(path, PATIENCE) for path in ("/1", "/2", "/3")]
+    with scripted(agent) as address, transport(address) as sender:
+        replies = [sender.get(path, PATIENCE) for path in ("/1", "/2", "/3")]
 
     assert replies == [Reply(200, b"body")] * 3
     assert agent.paths()[0] == [b"/1", b"/2", b"/3"]
-    assert wire.closures == 0
+    assert sender.closures == 0
 
 
 def unknown_name(*_: object) -> NoReturn:
@@ -530,10 +530,10 @@ def unknown_name(*_: object) -> NoReturn:
 
 def test_each_request_has_its_own_deadline() -> None:
     agent = KeepAliveAgent([COMPLETE, None])
-    with scripted(agent) as address, transport(address) as wire:
-        wire.get("/1", PATIENCE)
+    with scripted(agent) as address, transport(address) as sender:
+        sender.get("/1", PATIENCE)
         start = time.monotonic()
-        failure = wire.get("/2", 0.1)
+        failure = sender.get("/2", 0.1)
         took = time.monotonic() - start
 
     assert failure == Failure(FailureReason.TIMEOUT, "no complete response within 100ms")
@@ -542,8 +542,8 @@ def test_each_request_has_its_own_deadline() -> None:
 
 def test_failure_closes_the_connection() -> None:
     agent = KeepAliveAgent([OK + b"Content-Encoding: gzip\r\nContent-Length: 9\r\n\r\n"], [COMPLETE])
-    with scripted(agent) as address, transport(address) as wire:
-        outcomes = [wire.get(path, PATIENCE) for path in ("/1", "/2")]
+    with scripted(agent) as address, transport(address) as sender:
+        outcomes = [sender.get(path, PATIENCE) for path in ("/1", "/2")]
 
     assert isinstance(outcomes[0], Failure)
     assert outcomes[1] == Reply(200, b"body")
@@ -551,9 +551,9 @@ def test_failure_closes_the_connection() -> None:
 
 def test_cookies_are_not_kept() -> None:
     agent = KeepAliveAgent([OK + b"Set-Cookie: a=b\r\nContent-Length: 4\r\n\r\nbody", COMPLETE])
-    with scripted(agent) as address, transport(address) as wire:
-        wire.get("/1", PATIENCE)
-        wire.get("/2", PATIENCE)
+    with scripted(agent) as address, transport(address) as sender:
+        sender.get("/1", PATIENCE)
+        sender.get("/2", PATIENCE)
 
     ((_, second),) = agent.requests
     assert b"cookie" not in second.lower()
@@ -568,8 +568,8 @@ def test_two_threads_can_send_at_the_same_time() -> None:
         together.wait(PATIENCE)
         connection.sendall(COMPLETE)
 
-    with scripted(script) as address, transport(address) as wire:
-        threads = [threading.Thread(target=lambda: replies.append(wire.get("/", PATIENCE))) for _ in range(2)]
+    with scripted(script) as address, transport(address) as sender:
+        threads = [threading.Thread(target=lambda: replies.append(sender.get("/", PATIENCE))) for _ in range(2)]
         for thread in threads:
             thread.start()
         for thread in threads:
@@ -588,9 +588,9 @@ def test_request_is_not_retried_after_first_byte() -> None:
         connection.sendall(b"HTTP/1.1 200")
         reset_on_close(connection)
 
-    with scripted(script) as address, transport(address) as wire:
-        wire.get("/1", PATIENCE)
-        failure = wire.get("/2", PATIENCE)
+    with scripted(script) as address, transport(address) as sender:
+        sender.get("/1", PATIENCE)
+        failure = sender.get("/2", PATIENCE)
 
     assert failure == CLOSED
     assert len(received) == 2
@@ -598,9 +598,9 @@ def test_request_is_not_retried_after_first_byte() -> None:
 
 def test_failure_is_that_of_the_retry() -> None:
     agent = KeepAliveAgent([COMPLETE, NOTHING], [None])
-    with scripted(agent) as address, transport(address) as wire:
-        wire.get("/1", PATIENCE)
-        failure = wire.get("/2", 0.1)
+    with scripted(agent) as address, transport(address) as sender:
+        sender.get("/1", PATIENCE)
+        failure = sender.get("/2", 0.1)
 
     assert failure == Failure(FailureReason.TIMEOUT, "no complete response within 100ms")
 
@@ -608,13 +608,13 @@ def test_failure_is_that_of_the_retry() -> None:
 # Close.
 
 
-def close_during_request(wire: Transport, path: str, hangs: threading.Event) -> list[Reply | Failure]:
+def close_during_request(sender: Transport, path: str, hangs: threading.Event) -> list[Reply | Failure]:
     """Close the transport during a hanging request, and return the outcome of the request."""
     outcomes: list[Reply | Failure] = []
-    thread = threading.Thread(target=lambda: outcomes.append(wire.get(path, 600)))
+    thread = threading.Thread(target=lambda: outcomes.append(sender.get(path, 600)))
     thread.start()
     assert hangs.wait(PATIENCE)
-    wire.close()
+    sender.close()
     thread.join(PATIENCE)
     assert not thread.is_alive()
     return outcomes
@@ -629,16 +629,16 @@ def test_close_ends_a_hanging_request() -> None:
         hangs.set()
         over.wait()
 
-    with scripted(script) as address, transport(address) as wire:
-        outcomes = close_during_request(wire, "/", hangs)
+    with scripted(script) as address, transport(address) as sender:
+        outcomes = close_during_request(sender, "/", hangs)
 
     assert outcomes == [CLOSED]
 
 
 def test_closed_transport_sends_nothing() -> None:
-    with RecordedAgent(SERVER) as agent, transport(agent.address) as wire:
-        wire.close()
-        failure = wire.get(SELF.path, PATIENCE)
+    with RecordedAgent(SERVER) as agent, transport(agent.address) as sender:
+        sender.close()
+        failure = sender.get(SELF.path, PATIENCE)
 
     assert failure == CLOSED
     assert agent.requests == []
@@ -646,18 +646,18 @@ def test_closed_transport_sends_nothing() -> None:
 
 def test_transport_to_another_agent_of_the_same_name_is_not_found() -> None:
     before, after = (Agent("s1", Address("http", LOOPBACK, port)) for port in (4646, 4647))
-    wire = Transport(after, fresh_credentials(), Network())
+    sender = Transport(after, fresh_credentials(), Network())
 
-    assert find_transport({after.key: wire}, after) is wire
-    assert find_transport({after.key: wire}, before) is None
+    assert find_transport({after.key: sender}, after) is sender
+    assert find_transport({after.key: sender}, before) is None
 
 
 def test_close_leaves_no_socket_open():
     with RecordedAgent(SERVER) as agent:
-        wire = Transport(Agent("s1", agent.address), fresh_credentials(), Network())
+        sender = Transport(Agent("s1", agent.address), fresh_credentials(), Network())
         before = {*Path("/proc/self/fd").iterdir()}
-        wire.get(SELF.path, PATIENCE)
-        wire.close()
+        sender.get(SELF.path, PATIENCE)
+        sender.close()
 
         eventually(lambda: len({*Path("/proc/self/fd").iterdir()}) <= len(before))
 
@@ -674,9 +674,9 @@ def test_close_ends_a_hanging_request_without_retry() -> None:
         hangs.set()
         over.wait()
 
-    with scripted(script) as address, transport(address) as wire:
-        wire.get("/1", PATIENCE)
-        outcomes = close_during_request(wire, "/2", hangs)
+    with scripted(script) as address, transport(address) as sender:
+        sender.get("/1", PATIENCE)
+        outcomes = close_during_request(sender, "/2", hangs)
 
     assert outcomes == [CLOSED]
     assert len(connections) == 1
@@ -690,8 +690,8 @@ def test_close_ends_a_hanging_handshake() -> None:
         hangs.set()
         over.wait()
 
-    with scripted(script) as address, transport(https(address), tls=Tls(skip_verify=True)) as wire:
-        outcomes = close_during_request(wire, "/", hangs)
+    with scripted(script) as address, transport(https(address), tls=Tls(skip_verify=True)) as sender:
+        outcomes = close_during_request(sender, "/", hangs)
 
     assert outcomes == [CLOSED]
 

@@ -114,9 +114,9 @@ def test_address_takes_its_time_to_be_resolved(monkeypatch: pytest.MonkeyPatch) 
         raise socket.gaierror(socket.EAI_AGAIN, "no nameserver")
 
     monkeypatch.setattr(socket, "getaddrinfo", hang)
-    wire = Transport(Agent("s1", Address("http", "nomad.example", 4646)), fresh_credentials(), Network())
+    transport = Transport(Agent("s1", Address("http", "nomad.example", 4646)), fresh_credentials(), Network())
 
-    assert wire.get(SELF.path, 0.05) == Failure(FailureReason.DNS, UNRESOLVED_HOST)
+    assert transport.get(SELF.path, 0.05) == Failure(FailureReason.DNS, UNRESOLVED_HOST)
     released.set()
 
 
@@ -349,9 +349,9 @@ def test_get_never_raises() -> None:
         def trust(self, settings: Tls, deadline: float) -> Trust:
             raise KeyError(TOKEN)
 
-    wire = Transport(Agent("s1", Address("https", LOOPBACK, 4646)), Broken(), Network())
+    transport = Transport(Agent("s1", Address("https", LOOPBACK, 4646)), Broken(), Network())
 
-    assert wire.get(SELF.path, PATIENCE) == Failure(FailureReason.INTERNAL, "internal error: KeyError")
+    assert transport.get(SELF.path, PATIENCE) == Failure(FailureReason.INTERNAL, "internal error: KeyError")
 
 
 @pytest.mark.parametrize(

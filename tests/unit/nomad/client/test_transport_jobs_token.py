@@ -43,44 +43,44 @@ def tokens_sent_to(agent: RecordedAgent) -> list[str | None]:
 def test_tokens_alternate_without_preparing_headers_again(both: Credentials) -> None:
     with (
         RecordedAgent(SERVER) as agent,
-        transport(agent.address, both) as wire,
+        transport(agent.address, both) as sender,
         patch.object(requests, "Request", wraps=requests.Request) as prepare,
     ):
         for with_jobs_token in (False, True, False, True):
-            wire.get(SELF.path, PATIENCE, with_jobs_token=with_jobs_token)
+            sender.get(SELF.path, PATIENCE, with_jobs_token=with_jobs_token)
 
     assert tokens_sent_to(agent) == ["agent", "jobs", "agent", "jobs"]
     assert prepare.call_count == 2
-    assert wire.token == Secret("agent")
+    assert sender.token == Secret("agent")
 
 
 def test_jobs_token_never_replaces_a_missing_agent_token(both: Credentials) -> None:
-    with RecordedAgent(SERVER) as agent, transport(agent.address, replace(both, token=None)) as wire:
-        wire.get(SELF.path, PATIENCE, with_jobs_token=True)
-        wire.get(SELF.path, PATIENCE)
+    with RecordedAgent(SERVER) as agent, transport(agent.address, replace(both, token=None)) as sender:
+        sender.get(SELF.path, PATIENCE, with_jobs_token=True)
+        sender.get(SELF.path, PATIENCE)
 
     assert tokens_sent_to(agent) == ["jobs", None]
-    assert wire.token is None
+    assert sender.token is None
 
 
 def test_agent_token_replaces_a_missing_jobs_token() -> None:
-    with RecordedAgent(SERVER) as agent, transport(agent.address, Credentials(Secret("agent"))) as wire:
-        wire.get(SELF.path, PATIENCE, with_jobs_token=True)
+    with RecordedAgent(SERVER) as agent, transport(agent.address, Credentials(Secret("agent"))) as sender:
+        sender.get(SELF.path, PATIENCE, with_jobs_token=True)
 
     assert tokens_sent_to(agent) == ["agent"]
 
 
 def test_request_that_is_forwarded_to_a_client_has_no_agent_token(both: Credentials) -> None:
-    with RecordedAgent(SERVER) as agent, transport(agent.address, both) as wire:
+    with RecordedAgent(SERVER) as agent, transport(agent.address, both) as sender:
         for with_jobs_token in (False, True):
-            wire.get("/v1/client/allocation/1/checks", PATIENCE, with_jobs_token=with_jobs_token)
+            sender.get("/v1/client/allocation/1/checks", PATIENCE, with_jobs_token=with_jobs_token)
 
     assert tokens_sent_to(agent) == [None, "jobs"]
 
 
 def test_tested_jobs_token_is_not_replaced_by_that_in_the_file(both: Credentials) -> None:
-    with RecordedAgent("2.0.5/acl/unknown") as agent, transport(agent.address, both) as wire:
-        wire.get(SELF.path, PATIENCE, with_jobs_token=Secret("tested"))
+    with RecordedAgent("2.0.5/acl/unknown") as agent, transport(agent.address, both) as sender:
+        sender.get(SELF.path, PATIENCE, with_jobs_token=Secret("tested"))
 
     assert tokens_sent_to(agent) == ["tested"]
 
@@ -88,30 +88,30 @@ def test_tested_jobs_token_is_not_replaced_by_that_in_the_file(both: Credentials
 def test_listed_client_never_receives_the_jobs_token(both: Credentials) -> None:
     with RecordedAgent(SERVER) as agent:
         client = Agent("c1", agent.address, both, roles=frozenset({Role.CLIENT}))
-        with closing(Transport(client, fresh_credentials(), Network())) as wire:
-            wire.get(SELF.path, PATIENCE, with_jobs_token=True)
+        with closing(Transport(client, fresh_credentials(), Network())) as sender:
+            sender.get(SELF.path, PATIENCE, with_jobs_token=True)
 
     assert tokens_sent_to(agent) == ["agent"]
 
 
 def test_rejected_jobs_token_is_read_again_at_once(both: Credentials, file: Path) -> None:
-    files = SharedCredentials(token_seconds=3600, patience=PATIENCE)
+    files = SharedCredentials(token_seconds=3600, max_wait=PATIENCE)
     with (
         RecordedAgent("2.0.5/acl/unknown") as agent,
-        closing(Transport(Agent("s1", agent.address, both), files, Network())) as wire,
+        closing(Transport(Agent("s1", agent.address, both), files, Network())) as sender,
     ):
-        wire.get(SELF.path, PATIENCE, with_jobs_token=True)
+        sender.get(SELF.path, PATIENCE, with_jobs_token=True)
         file.write_text("renewed")
-        wire.get(SELF.path, PATIENCE, with_jobs_token=True)
+        sender.get(SELF.path, PATIENCE, with_jobs_token=True)
 
     assert tokens_sent_to(agent) == ["jobs", "jobs", "renewed"]
 
 
 def test_missing_file_fails_only_the_requests_for_jobs(both: Credentials, file: Path) -> None:
     file.unlink()
-    with RecordedAgent(SERVER) as agent, transport(agent.address, both) as wire:
-        failure = wire.get(SELF.path, PATIENCE, with_jobs_token=True)
-        reply = wire.get(SELF.path, PATIENCE)
+    with RecordedAgent(SERVER) as agent, transport(agent.address, both) as sender:
+        failure = sender.get(SELF.path, PATIENCE, with_jobs_token=True)
+        reply = sender.get(SELF.path, PATIENCE)
 
     detail = "jobs_token_file must be the path of a file with the token (No such file or directory)"
     assert failure == Failure(FailureReason.CREDENTIALS, detail)

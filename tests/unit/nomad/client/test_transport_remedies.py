@@ -29,8 +29,8 @@ IDENTITY = "eyJhbGciOiJub25lIn0.eyJpYXQiOjF9.c2ln"
 
 
 def failure_of(agent: Agent) -> Failure:
-    with closing(Transport(agent, fresh_credentials(), Network())) as wire:
-        failure = SELF.poll(Session(wire.get, now, PATIENCE))
+    with closing(Transport(agent, fresh_credentials(), Network())) as transport:
+        failure = SELF.poll(Session(transport.get, now, PATIENCE))
     assert isinstance(failure, Failure)
     return failure
 

@@ -54,8 +54,8 @@ def client(monkeypatch):
 def test_request_needs_a_leader_only_if_it_needs_one_on_the_port(client, address, path, added):
     client.outcomes = [200]
 
-    with transport(address) as wire:
-        wire.get(path, PATIENCE)
+    with transport(address) as sender:
+        sender.get(path, PATIENCE)
 
     [url] = client.urls
     assert url.endswith(path + added)
@@ -65,20 +65,20 @@ def test_request_needs_a_leader_only_if_it_needs_one_on_the_port(client, address
 def test_any_reply_without_a_token_proves_life_and_blames_no_token(client, without_token, is_alive):
     client.outcomes = [TimeoutError(), without_token]
 
-    with transport(SOCKET) as wire:
-        failure = wire.get(STALE_PATH, PATIENCE)
+    with transport(SOCKET) as sender:
+        failure = sender.get(STALE_PATH, PATIENCE)
 
     assert client.tokens == [TOKEN, None]
     assert failure.reason is FailureReason.TIMEOUT
     assert failure.proves_life is is_alive
-    assert wire.token == Secret(TOKEN)
+    assert sender.token == Secret(TOKEN)
 
 
 def test_both_requests_share_the_timeout(client):
     client.outcomes = [TimeoutError(), 401]
 
-    with transport(SOCKET) as wire:
-        failure = wire.get(STALE_PATH, 20.0)
+    with transport(SOCKET) as sender:
+        failure = sender.get(STALE_PATH, 20.0)
 
     first, second = client.deadlines
     assert first < second <= time.monotonic() + 20.0
@@ -97,7 +97,7 @@ def test_both_requests_share_the_timeout(client):
 def test_no_other_request_lacks_the_token(client, address, path, outcome):
     client.outcomes = [outcome]
 
-    with transport(address) as wire:
-        wire.get(path, PATIENCE)
+    with transport(address) as sender:
+        sender.get(path, PATIENCE)
 
     assert client.tokens == [TOKEN]

@@ -79,11 +79,11 @@ def test_chains_of_both_ends_are_known_even_after_a_ca_has_expired(tmp_path, roo
     context.load_cert_chain(tmp_path / "agent.pem")
     tls = Tls(ca_file=tmp_path / "ca.pem", cert_file=tmp_path / "cli.pem", key_file=tmp_path / "cli.pem")
 
-    with tls_agent(context) as address, transport(address, tls=tls) as wire:
-        wire.get(SELF.path, PATIENCE)
+    with tls_agent(context) as address, transport(address, tls=tls) as sender:
+        sender.get(SELF.path, PATIENCE)
 
-    assert years_of(wire.certificates.peer) == [2050, intermediate_year, root_year]
-    assert years_of(wire.certificates.own) == [2049, root_year]
+    assert years_of(sender.certificates.peer) == [2050, intermediate_year, root_year]
+    assert years_of(sender.certificates.own) == [2049, root_year]
 
 
 def test_trusted_ca_is_known_if_python_does_not_reveal_the_chain(ca, ca_file):
@@ -117,10 +117,10 @@ def test_readable_chain_is_not_logged(ca_file, other_ca_file, server_context, ca
 
 
 def test_plain_http_has_no_certificates() -> None:
-    with RecordedAgent(SERVER) as agent, transport(agent.address) as wire:
-        wire.get(SELF.path, PATIENCE)
+    with RecordedAgent(SERVER) as agent, transport(agent.address) as sender:
+        sender.get(SELF.path, PATIENCE)
 
-    assert wire.certificates == Certificates()
+    assert sender.certificates == Certificates()
 
 
 def test_revoked_ca_closes_its_connections(
@@ -128,11 +128,11 @@ def test_revoked_ca_closes_its_connections(
 ) -> None:
     file = tmp_path / "ca.pem"
     file.write_bytes(ca_file.read_bytes())
-    with tls_agent(server_context()) as address, transport(address, tls=Tls(ca_file=file)) as wire:
-        reply = wire.get(SELF.path, PATIENCE)
+    with tls_agent(server_context()) as address, transport(address, tls=Tls(ca_file=file)) as sender:
+        reply = sender.get(SELF.path, PATIENCE)
         (tmp_path / "new.pem").write_bytes(other_ca_file.read_bytes())
         (tmp_path / "new.pem").rename(file)
-        failure = wire.get(SELF.path, PATIENCE)
+        failure = sender.get(SELF.path, PATIENCE)
 
     assert reply == recorded(SERVER)
     assert failure == Failure(FailureReason.TLS, UNVERIFIED + "unable to get local issuer certificate")

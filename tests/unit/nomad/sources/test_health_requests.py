@@ -12,7 +12,7 @@ from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import HEALTH, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.nomad.statuses import AT_CONNECTION_LIMIT, classify_status
-from tests.support.answers import HEALTHY, REFUSED, FakeClock, FakeWire, recorded
+from tests.support.answers import HEALTHY, REFUSED, FakeClock, FakeTransport, recorded
 from tests.support.sentences import SLOW_LEADER, error_text
 
 FOLLOWER = "2.0.5/healthy/s1-follower"
@@ -30,17 +30,17 @@ NOT_HEALTH = Failure(FailureReason.DECODE, error_text(HEALTH.decode, NO_HEALTH))
 
 def polled(
     stale: Reply | Failure, plain: Reply | Failure, seconds: float = 4.0, takes: float = 0.25
-) -> tuple[Health | Failure, FakeWire]:
-    """Return the outcome of a poll with these replies, each of which takes ``takes`` seconds, and the wire."""
+) -> tuple[Health | Failure, FakeTransport]:
+    """Return the outcome of a poll with these replies, each of which takes ``takes`` seconds, and the transport."""
     clock = FakeClock()
-    wire = FakeWire({STALE_PATH: stale, HEALTH.path: plain}, clock, takes)
-    return HEALTH.poll(Session(wire.get, clock, seconds)), wire
+    transport = FakeTransport({STALE_PATH: stale, HEALTH.path: plain}, clock, takes)
+    return HEALTH.poll(Session(transport.get, clock, seconds)), transport
 
 
 def polled_health(stale: Reply | Failure, plain: Reply | Failure) -> tuple[Health | Failure, list[str]]:
     """Return the outcome of a poll with these replies, and the requested paths."""
-    outcome, wire = polled(stale, plain)
-    return outcome, wire.paths
+    outcome, transport = polled(stale, plain)
+    return outcome, transport.paths
 
 
 def test_healthy_server_gets_two_requests_and_reaches_leader() -> None:
@@ -53,9 +53,9 @@ def test_healthy_server_gets_two_requests_and_reaches_leader() -> None:
 
 @pytest.mark.parametrize(("takes", "remaining"), [(0.25, 3.75), (3.75, 0.25)], ids=["much left", "little left"])
 def test_both_requests_share_one_deadline(takes: float, remaining: float) -> None:
-    _, wire = polled(HEALTHY_SERVER, HEALTHY_SERVER, takes=takes)
+    _, transport = polled(HEALTHY_SERVER, HEALTHY_SERVER, takes=takes)
 
-    assert [seconds for _, seconds in wire.requests] == [4.0, remaining]
+    assert [seconds for _, seconds in transport.requests] == [4.0, remaining]
 
 
 def test_server_without_leader_gets_no_plain_request() -> None:
@@ -133,10 +133,10 @@ def test_slow_leader_leaves_client_role_healthy() -> None:
 
 
 def test_poll_fails_if_no_time_is_left_for_the_leader() -> None:
-    outcome, wire = polled(HEALTHY_SERVER, HEALTHY_SERVER, takes=4.0)
+    outcome, transport = polled(HEALTHY_SERVER, HEALTHY_SERVER, takes=4.0)
 
     assert outcome == Failure(FailureReason.TIMEOUT, "no time left to reach the leader", has_partial_response=True)
-    assert wire.paths == [STALE_PATH]
+    assert transport.paths == [STALE_PATH]
 
 
 def test_leader_with_little_time_left_is_not_blamed() -> None:

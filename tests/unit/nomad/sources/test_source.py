@@ -15,9 +15,9 @@ from nomad_exporter.jobs.checks.options import CheckOptions
 from nomad_exporter.jobs.checks.source import read_checks
 from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.jobs.read.source import read_jobs
-from nomad_exporter.jobs.subject import CHECKS, JOBS
+from nomad_exporter.jobs.sources import CHECKS, JOBS
 from nomad_exporter.nodes.read.history_source import read_nodes
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Autopilot, Check, Health, HealthAnswer, Members, Role
 from nomad_exporter.nomad.session import Read, Session

@@ -7,7 +7,7 @@ import pytest
 from nomad_exporter.agents.judge.all_agents import judge_agents
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.discovery.cluster import with_seeds
-from nomad_exporter.drain.room.subject import Exemption, Room
+from nomad_exporter.drain.room.model import Exemption, Room
 from nomad_exporter.jobs.judge.region import SWITCHED_OFF, GapReason, RegionJobs, waiting_gap
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
-from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.jobs.sources import JOBS
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.nomad.token_validity import Validity
 from nomad_exporter.problems.finders.access import RENEW_IN_NOMAD_JOB

@@ -13,7 +13,7 @@ from nomad_exporter.problems.finders.agents import problems_of_agents, with_fail
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Since
 from nomad_exporter.problems.situation.situation import situation_of_agents
-from tests.support.pages import NOW, failed, recorded, site_of, store_of
+from tests.support.pages import NOW, app_state_of, failed, recorded, store_of
 
 SERVER = [recorded(source, "2.0.5/healthy/s1-follower") for source in (HEALTH, SELF, MEMBERS)]
 CLIENT = [recorded(source, "2.0.5/healthy/c1-client") for source in (HEALTH, SELF)]
@@ -23,7 +23,7 @@ DEAD = [failed(HEALTH)] * 3
 def problems(*readings):
     """Return the problems of an agent with these readings, five seconds later."""
     store = store_of(*readings)
-    situation = situation_of_agents(site_of(store), store.entries(), NOW + 5.0)
+    situation = situation_of_agents(app_state_of(store), store.entries(), NOW + 5.0)
     found = with_failed_polls(list(problems_of_agents(situation)), situation)
     return [problem for problem in found if not problem.is_implied]
 
@@ -54,7 +54,7 @@ def test_client_that_answers_only_health_is_silent_since_its_last_other_answer()
     no_answer = failed(SELF, FailureReason.RESET, "closed")
     store = store_of(*CLIENT, replace(no_answer, began=later), replace(CLIENT[0], began=later))
 
-    [problem] = problems_of_agents(situation_of_agents(site_of(store), store.entries(), later))
+    [problem] = problems_of_agents(situation_of_agents(app_state_of(store), store.entries(), later))
 
     assert (problem.kind, problem.since) == (Kind.CLIENT_SILENT, Since(NOW.wall))
 

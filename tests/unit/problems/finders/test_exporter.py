@@ -9,7 +9,7 @@ from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.nomad.token_excess import LIST_JOBS, MANAGEMENT, Excess
 from nomad_exporter.problems.finders.all_problems import find_problems
 from nomad_exporter.problems.situation.situation import situation_of_agents
-from tests.support.pages import NOW, fleet, recorded, site_of
+from tests.support.pages import NOW, app_state_of, fleet, recorded
 from tests.support.situations import problems_of
 
 
@@ -26,7 +26,7 @@ def test_token_that_may_do_too_much_is_one_notice_with_its_remedy(excess: Excess
         store.record(entry.snapshot.agent, recorded(HEALTH, "2.0.5/healthy/c1-client"))
         store.record(entry.snapshot.agent, replace(recorded(SELF, "2.0.5/healthy/c1-client"), token_excess=excess))
 
-    [problem] = find_problems(situation_of_agents(site_of(store), store.entries(), NOW))
+    [problem] = find_problems(situation_of_agents(app_state_of(store), store.entries(), NOW))
 
     assert problem.message.startswith(message)
     assert (problem.state, problem.remedy.advice) == ("notice", excess.remedy)

@@ -8,7 +8,7 @@ from nomad_exporter.jobs.judge.clients import LONG_WAIT
 from nomad_exporter.jobs.read.client_symptoms import FAILURE_SECONDS, RETRY_SECONDS
 from nomad_exporter.nodes.judge.verdict import LOST_DRIVER_SECONDS
 from nomad_exporter.nodes.read.node import Driver
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.problems.finders.nodes import GONE_DRIVER_SECONDS
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.situation.statuses import next_timelines

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.drain.room.subject import Exemption, LossShortage, Room
+from nomad_exporter.drain.room.model import Exemption, LossShortage, Room
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import MEMBERS
 from nomad_exporter.problems.finders.room import room_of_job, room_of_namespace

@@ -154,14 +154,14 @@ def test_cut_off_handshake_is_not_called_a_response():
 @pytest.mark.parametrize(("tls_http", "expected"), [(True, True), (False, False), (None, False)])
 def test_poller_tells_the_transport_whether_the_agent_ends_tls(tls_http, expected):
     watcher = Watcher().run()
-    wire = watcher.wire(watcher.store.get("s1").snapshot.agent)
+    transport = watcher.transport(watcher.store.get("s1").snapshot.agent)
     snapshot = watcher.store.get("s1").snapshot
     answer = replace(snapshot[SELF].answer, tls_http=tls_http)
     watcher.store.record(snapshot.agent, Reading(SELF, answer, watcher.now(), 0.0))
 
-    replace(watcher.poller(), find_wire=lambda _: wire).poll(snapshot.agent, HEALTH)
+    replace(watcher.poller(), find_transport=lambda _: transport).poll(snapshot.agent, HEALTH)
 
-    assert wire.has_own_tls is expected
+    assert transport.has_own_tls is expected
 
 
 def test_server_at_its_limit_may_stop_only_if_enough_others_are_proven_healthy():

@@ -22,7 +22,7 @@ def watcher(monkeypatch):
     watcher = Watcher().run()
     monkeypatch.setattr(
         "nomad_exporter.nomad.client.transport.Transport.get",
-        lambda own, *rest, **options: watcher.wire(own.agent).get(*rest, **options),
+        lambda own, *rest, **options: watcher.transport(own.agent).get(*rest, **options),
     )
     monkeypatch.setattr("nomad_exporter.cli.check.search.now", watcher.now)
     return watcher

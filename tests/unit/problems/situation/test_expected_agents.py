@@ -25,7 +25,9 @@ def check(monkeypatch, capsys):
     """Return a function from a watcher and arguments to the exit code and the output of ``check``."""
 
     def check(watcher, *arguments):
-        monkeypatch.setattr(Transport, "get", lambda own, *rest, **more: watcher.wire(own.agent).get(*rest, **more))
+        monkeypatch.setattr(
+            Transport, "get", lambda own, *rest, **more: watcher.transport(own.agent).get(*rest, **more)
+        )
         flags = ["--nomad.address=http://127.0.1.1:4646", "--nomad.discover", "--timeout=20s"]
         code = entry.command().main(["check", *arguments, *flags], standalone_mode=False)
         return code, capsys.readouterr().out

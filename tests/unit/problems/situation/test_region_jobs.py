@@ -10,11 +10,11 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.jobs.judge.region import SWITCHED_OFF
 from nomad_exporter.jobs.read.model import Jobs, Obstacle
 from nomad_exporter.jobs.read.obstacles import OBSTACLES
-from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.jobs.sources import JOBS
 from nomad_exporter.nomad.agent import Address, Agent, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from tests.support.pages import NOW, failed, recorded, site_of
+from tests.support.pages import NOW, app_state_of, failed, recorded
 from tests.support.regions import ANY_SERVER, region_store
 
 SERVER = Agent("s1", Address("http", "10.0.0.1", 4646))
@@ -23,54 +23,54 @@ MAX_AGE = 90.0
 
 
 @pytest.fixture
-def site():
-    """Return the site of one healthy server, whose jobs are to be read."""
+def app_state():
+    """Return the app state of one healthy server, whose jobs are to be read."""
     store = Store([SERVER], render_agent)
     for source in (HEALTH, SELF):
         store.record(SERVER, recorded(source, "2.0.5/healthy/s2-leader"))
-    return site_of(store, regions=region_store(has_jobs=True, clusters=frozenset({"default"}), max_age=MAX_AGE))
+    return app_state_of(store, regions=region_store(has_jobs=True, clusters=frozenset({"default"}), max_age=MAX_AGE))
 
 
-def read(site, jobs):
-    site.regions.record(REGION, Reading(JOBS, jobs, NOW, 0.0), ANY_SERVER)
+def read(app_state, jobs):
+    app_state.regions.record(REGION, Reading(JOBS, jobs, NOW, 0.0), ANY_SERVER)
 
 
-def gap(site, seconds=0.0):
-    (region,) = site.jobs(NOW + seconds)
+def gap(app_state, seconds=0.0):
+    (region,) = app_state.jobs(NOW + seconds)
     return region.known.reason, region.known.cause
 
 
-def test_verdicts_are_shown_until_they_are_outdated(site):
-    assert gap(site) == ("unread", "the first read has not ended")
+def test_verdicts_are_shown_until_they_are_outdated(app_state):
+    assert gap(app_state) == ("unread", "the first read has not ended")
     jobs = Jobs()
-    read(site, jobs)
-    (region,) = site.jobs(NOW + MAX_AGE)
+    read(app_state, jobs)
+    (region,) = app_state.jobs(NOW + MAX_AGE)
     assert region.known.jobs.by_key is jobs.by_key
     assert region.age == MAX_AGE
-    assert gap(site, MAX_AGE + 1) == ("outdated", "the next read has not ended")
-    assert site.jobs(NOW + MAX_AGE + 1)[0].outdated is region.known
+    assert gap(app_state, MAX_AGE + 1) == ("outdated", "the next read has not ended")
+    assert app_state.jobs(NOW + MAX_AGE + 1)[0].outdated is region.known
 
 
-def test_gap_names_the_failure_of_the_read(site):
-    site.store.record(SERVER, Reading(JOBS, Failure(FailureReason.TOO_LARGE, "more than 20000 jobs"), NOW, 0.0))
-    assert gap(site) == ("unread", "the read has failed (too_large: more than 20000 jobs)")
+def test_gap_names_the_failure_of_the_read(app_state):
+    app_state.store.record(SERVER, Reading(JOBS, Failure(FailureReason.TOO_LARGE, "more than 20000 jobs"), NOW, 0.0))
+    assert gap(app_state) == ("unread", "the read has failed (too_large: more than 20000 jobs)")
 
 
-def test_gap_says_if_no_server_can_be_asked(site):
-    read(site, Jobs())
-    site.store.record(SERVER, failed(HEALTH))
-    assert gap(site, MAX_AGE + 1) == ("outdated", "no monitored server is known to reach a leader")
+def test_gap_says_if_no_server_can_be_asked(app_state):
+    read(app_state, Jobs())
+    app_state.store.record(SERVER, failed(HEALTH))
+    assert gap(app_state, MAX_AGE + 1) == ("outdated", "no monitored server is known to reach a leader")
 
 
-def test_missing_capability_is_named_whether_or_not_it_is_a_failure(site):
+def test_missing_capability_is_named_whether_or_not_it_is_a_failure(app_state):
     expected = ("not_monitored", OBSTACLES[Obstacle.PERMISSION].detail)
-    site.store.record(SERVER, Reading(JOBS, OBSTACLES[Obstacle.PERMISSION], NOW, 0.0))
-    assert gap(site) == expected
-    read(site, Jobs(obstacle=Obstacle.PERMISSION))
-    assert gap(site) == expected
+    app_state.store.record(SERVER, Reading(JOBS, OBSTACLES[Obstacle.PERMISSION], NOW, 0.0))
+    assert gap(app_state) == expected
+    read(app_state, Jobs(obstacle=Obstacle.PERMISSION))
+    assert gap(app_state) == expected
 
 
-def test_cluster_without_a_known_server_and_without_jobs_is_not_left_out(site):
-    site.store.replace([SERVER, Agent("c1", Address("http", "10.0.1.1", 4646), cluster="lab")])
-    _, lab = replace(site, are_jobs_switched_off=True).jobs(NOW)
+def test_cluster_without_a_known_server_and_without_jobs_is_not_left_out(app_state):
+    app_state.store.replace([SERVER, Agent("c1", Address("http", "10.0.1.1", 4646), cluster="lab")])
+    _, lab = replace(app_state, are_jobs_switched_off=True).jobs(NOW)
     assert (lab.region, lab.known.cause) == (RegionKey("lab", "unknown"), SWITCHED_OFF.cause)

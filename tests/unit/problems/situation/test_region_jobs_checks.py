@@ -7,9 +7,9 @@ import pytest
 from nomad_exporter.agents.metrics.render import render_agent
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
-from nomad_exporter.app.job_subjects import job_subjects
+from nomad_exporter.app.jobs import wire_jobs
 from nomad_exporter.jobs.read.model import Jobs
-from nomad_exporter.jobs.subject import CHECKS, JOBS
+from nomad_exporter.jobs.sources import CHECKS, JOBS
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.problems.situation.region_jobs import region_checks, region_jobs
@@ -37,10 +37,8 @@ class Stores:
         for source in (HEALTH, SELF):
             self.agents.record(SERVER, recorded(source, "2.0.5/healthy/s2-leader"))
         self.regions = RegionStore(render_listing)
-        wired = job_subjects(
-            CONFIG, find_checks=lambda key: region_checks(key, self.agents, self.regions, self.nomad.now)
-        )
-        self.regions.configure(replace(subject, clusters=None) for subject in wired)
+        wired = wire_jobs(CONFIG, find_checks=lambda key: region_checks(key, self.agents, self.regions, self.nomad.now))
+        self.regions.configure(replace(region_list, clusters=None) for region_list in wired)
         self.read_jobs()
 
     def read_jobs(self):
@@ -70,7 +68,7 @@ def test_jobs_are_judged_again_after_a_read_of_checks_and_keep_their_age(stores)
 def test_fault_in_checks_that_are_read_after_an_outage_is_not_dated_before_it(stores):
     stores.nomad.now += 600
     stores.read_checks()
-    stores.regions.configure(stores.regions.subjects)  # As after each round of discovery.
+    stores.regions.configure(stores.regions.region_lists)  # As after each round of discovery.
     stores.read_jobs()
 
     judged = stores.known().known.by_key[WEB.key]

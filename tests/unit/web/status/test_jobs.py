@@ -13,6 +13,7 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from tests.support.html_pages import text_of
 from tests.support.pages import NOW, get, handle
 from tests.support.region_jobs import (
+    app_state_with,
     batch,
     deploying,
     gap,
@@ -20,14 +21,13 @@ from tests.support.region_jobs import (
     periodic,
     read,
     service,
-    site_with,
     unread,
 )
 from tests.support.sentences import GIVEN_UP
 
 
 def page_of(*regions: RegionJobs, target: str = "/", accept: str = "*/*") -> str:
-    response = handle(site_with(*regions), get(target, accept=accept), NOW)
+    response = handle(app_state_with(*regions), get(target, accept=accept), NOW)
     assert response.status_code == 200, response.body
     return response.body.decode()
 

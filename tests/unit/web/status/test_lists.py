@@ -14,13 +14,15 @@ from nomad_exporter.nomad.sources import SOURCES
 from nomad_exporter.web.routes import build_routes
 from nomad_exporter.web.status.lists import ROWS_PER_PAGE
 from tests.support.html_pages import html_of, links_in, names_in, text_of
-from tests.support.node_lists import down, node, site_with_nodes
-from tests.support.pages import NOW, get, handle, recorded, site_of, store_of
-from tests.support.region_jobs import gap, given_up, read, service, site_with
+from tests.support.node_lists import app_state_with_nodes, down, node
+from tests.support.pages import NOW, app_state_of, get, handle, recorded, store_of
+from tests.support.region_jobs import app_state_with, gap, given_up, read, service
 
-JOBS = site_with(read(service("shop/Payments"), service("shop/Straße"), service("lab/café"), given_up("lab/pay-old")))
+JOBS = app_state_with(
+    read(service("shop/Payments"), service("shop/Straße"), service("lab/café"), given_up("lab/pay-old"))
+)
 
-MACHINES = site_with_nodes(
+MACHINES = app_state_with_nodes(
     node("c1"),
     down("c10"),
     node("Worker-7", id="5f0c6e1a-93b7-4c52", address="10.0.0.7", pool="spot"),
@@ -45,10 +47,10 @@ def test_search_finds_jobs_in_any_letter_case(words, expected):
 
 @pytest.mark.parametrize("target", ["/search?q=front", "/search?q=shop/storefront", "/search?q=web"])
 def test_search_finds_a_job_by_its_id_and_by_its_name(target):
-    site = site_with(read(replace(service("shop/web"), name="Storefront"), service("shop/cart")))
+    app_state = app_state_with(read(replace(service("shop/web"), name="Storefront"), service("shop/cart")))
 
-    assert names_in(html_of(site, target), "Jobs") == ["shop/web"]
-    assert "Storefront" in text_of(html_of(site, "/?job=web"))
+    assert names_in(html_of(app_state, target), "Jobs") == ["shop/web"]
+    assert "Storefront" in text_of(html_of(app_state, "/?job=web"))
 
 
 @pytest.mark.parametrize(
@@ -66,7 +68,7 @@ def test_search_finds_machines_by_a_part_of_their_name_or_a_whole_fact(words, ex
     assert names_in(html_of(MACHINES, f"/search?q={quote(words)}")) == expected
 
 
-SERVER = site_of(store_of(*(recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES)))
+SERVER = app_state_of(store_of(*(recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES)))
 
 
 @pytest.mark.parametrize("label", ["Name in Nomad", "Address", "Cluster", "Version"])
@@ -84,7 +86,7 @@ def test_search_finds_a_server_by_a_part_of_its_name_in_nomad_or_a_whole_fact(wo
 
 
 @pytest.mark.parametrize(
-    ("site", "words", "table", "expected"),
+    ("app_state", "words", "table", "expected"),
     [
         (JOBS, "down", "Jobs", ["lab/pay-old"]),
         (JOBS, "giv", "Jobs", ["lab/pay-old"]),
@@ -95,8 +97,8 @@ def test_search_finds_a_server_by_a_part_of_its_name_in_nomad_or_a_whole_fact(wo
         (SERVER, "leader", "Machines", ["a1"]),
     ],
 )
-def test_search_finds_roles_and_states(site, words, table, expected):
-    assert names_in(html_of(site, f"/search?q={quote(words)}"), table) == expected
+def test_search_finds_roles_and_states(app_state, words, table, expected):
+    assert names_in(html_of(app_state, f"/search?q={quote(words)}"), table) == expected
 
 
 @pytest.mark.parametrize(
@@ -123,9 +125,9 @@ def test_search_finds_a_job_by_its_cluster_as_the_pages_write_it():
 
 
 def test_one_search_has_both_lists_also_as_text():
-    site = site_with(read(service("shop/a1-exporter")))
+    app_state = app_state_with(read(service("shop/a1-exporter")))
 
-    assert handle(site, get("/search?q=A1"), NOW).body.decode().splitlines() == [
+    assert handle(app_state, get("/search?q=A1"), NOW).body.decode().splitlines() == [
         "Search",
         "",
         "Jobs: 1 (page 1 of 1)",
@@ -146,17 +148,17 @@ def test_words_of_a_search_stay_text():
 
 def test_every_job_is_on_exactly_one_page():
     names = [f"shop/job-{number:03}" for number in range(2 * ROWS_PER_PAGE + 1)]
-    site = site_with(read(*map(service, names)))
+    app_state = app_state_with(read(*map(service, names)))
 
     listed = []
-    link = links_in(html_of(site, "/search?q=job"))["More jobs"]
+    link = links_in(html_of(app_state, "/search?q=job"))["More jobs"]
     while link:
-        page = html_of(site, f"/{link}")
+        page = html_of(app_state, f"/{link}")
         listed += names_in(page, "Jobs")
         link = links_in(page).get("Next")
 
     assert listed == names
-    assert names_in(html_of(site, "/jobs?page=99"), "Jobs") == names[-1:]
+    assert names_in(html_of(app_state, "/jobs?page=99"), "Jobs") == names[-1:]
 
 
 def test_filters_count_what_they_list():
@@ -167,22 +169,22 @@ def test_filters_count_what_they_list():
 
 
 @pytest.mark.parametrize(
-    ("site", "target", "expected"),
+    ("app_state", "target", "expected"),
     [
         (MACHINES, "/machines?state=lost&role=server", ["servers", "0 lost", "15 s"]),
         (JOBS, "/jobs?state=stopped", ["0 stopped", "all", "15 s"]),
         (MACHINES, "/machines?role=server&role=client&state=lost&refresh=30", ["servers, clients", "1 lost", "30"]),
     ],
 )
-def test_every_choice_stays_visible(site, target, expected):
-    assert re.findall('<strong aria-current="true">(.*?)</strong>', html_of(site, target)) == expected
+def test_every_choice_stays_visible(app_state, target, expected):
+    assert re.findall('<strong aria-current="true">(.*?)</strong>', html_of(app_state, target)) == expected
 
 
 def test_list_says_which_region_it_lacks():
-    site = site_with(read(service()), gap(GapReason.UNREAD, RegionKey("default", "west")))
+    app_state = app_state_with(read(service()), gap(GapReason.UNREAD, RegionKey("default", "west")))
 
     for target in ("/jobs", "/search?q=x"):
-        assert "The jobs of default/west are not known, because the cause. The remedy." in html_of(site, target)
+        assert "The jobs of default/west are not known, because the cause. The remedy." in html_of(app_state, target)
 
 
 def test_metrics_keep_a_path_that_a_list_also_has():

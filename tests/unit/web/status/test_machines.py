@@ -21,8 +21,8 @@ from tests.support.clusters import pass_time
 from tests.support.discovery import Watcher
 from tests.support.fleets import client, cluster
 from tests.support.html_pages import html_of, links_in, rows_of, text_of, tiles_of
-from tests.support.node_lists import REGION, down, judged, node, site_with_nodes, with_docker_down
-from tests.support.pages import fleet, site_of
+from tests.support.node_lists import REGION, app_state_with_nodes, down, judged, node, with_docker_down
+from tests.support.pages import app_state_of, fleet
 from tests.support.region_jobs import gap, read, service
 from tests.support.situations import overview_of, situation_of, with_dead
 from tests.support.stack import Stack
@@ -98,20 +98,22 @@ def test_client_that_answers_is_ready_although_the_list_is_out_of_date():
 
 
 def test_listed_agent_that_has_never_answered_is_joined_with_the_node_of_its_name():
-    site = site_with_nodes(down("c2"))
-    site.store.replace([entry.snapshot.agent for store in (site.store, fleet("c2")) for entry in store.entries()])
+    app_state = app_state_with_nodes(down("c2"))
+    app_state.store.replace(
+        [entry.snapshot.agent for store in (app_state.store, fleet("c2")) for entry in store.entries()]
+    )
 
-    assert statuses(html_of(site)) == {"c2": "lost", "a1": "ready"}
-    assert " 1 of 1 ready" in tiles_of(html_of(site))[0]
-    assert statuses(html_of(site, "/?role=client")) == {"a1": "ready"}
+    assert statuses(html_of(app_state)) == {"c2": "lost", "a1": "ready"}
+    assert " 1 of 1 ready" in tiles_of(html_of(app_state))[0]
+    assert statuses(html_of(app_state, "/?role=client")) == {"a1": "ready"}
 
 
 def test_node_with_the_name_of_another_agent_has_a_page_of_its_own():
-    site = site_with_nodes(down("a1"))
+    app_state = app_state_with_nodes(down("a1"))
 
-    links = set(re.findall(r'href="\./(\?agent=[^"]*)"', html_of(site)))
+    links = set(re.findall(r'href="\./(\?agent=[^"]*)"', html_of(app_state)))
 
-    titles = {re.search("<title>(.*?)</title>", html_of(site, f"/{link}"))[1] for link in links}
+    titles = {re.search("<title>(.*?)</title>", html_of(app_state, f"/{link}"))[1] for link in links}
     assert titles == {"▲ a1: lost", "✔ a1: ready"}
 
 
@@ -176,9 +178,9 @@ def test_page_of_a_machine_shows_what_its_fault_causes():
 def test_page_of_a_machine_lists_the_problems_of_jobs_that_arose_there_and_keeps_its_tone():
     stack = Stack().add("here", "bad-entrypoint", on="c1").add("elsewhere", "bad-entrypoint", on="c2")
     stack.look()
-    site = replace(site_of(fleet()), record_of=lambda *_: RecordWithAlerts(stack.record))
+    app_state = replace(app_state_of(fleet()), record_of=lambda *_: RecordWithAlerts(stack.record))
 
-    page = build_machine_page(site, find_machines(stack.situation)[0], stack.situation, has_all_rows=False)
+    page = build_machine_page(app_state, find_machines(stack.situation)[0], stack.situation, has_all_rows=False)
 
     assert [row.name for group in page.problems.groups for row in group.rows] == ["default/here"]
     assert (page.row.machine.name, page.tone) == ("c1", Tone.OK)
@@ -186,22 +188,22 @@ def test_page_of_a_machine_lists_the_problems_of_jobs_that_arose_there_and_keeps
 
 @pytest.mark.parametrize("name", ["c1", "C1"])
 def test_name_of_a_machine_may_have_any_letter_case(name):
-    assert "<title>✔ c1: ready</title>" in html_of(site_with_nodes(node("c1"), node("c10")), f"/?agent={name}")
+    assert "<title>✔ c1: ready</title>" in html_of(app_state_with_nodes(node("c1"), node("c10")), f"/?agent={name}")
 
 
 def test_unknown_machine_leads_to_similar_names():
-    page = html_of(site_with_nodes(node("web-1"), node("db-1")), "/?agent=web", status=404)
+    page = html_of(app_state_with_nodes(node("web-1"), node("db-1")), "/?agent=web", status=404)
 
     assert "No machine is known as web" in text_of(page)
     assert statuses(page) == {"web-1": "ready"}
-    assert "No machine was found" in html_of(site_of(fleet()), "/?agent=web", status=404)
+    assert "No machine was found" in html_of(app_state_of(fleet()), "/?agent=web", status=404)
 
 
 def test_machines_link_to_nomad_only_if_its_address_is_known():
-    site = site_with_nodes(node("c1", id="a/b?c"))
-    linked = replace(site, ui_urls=UI)
+    app_state = app_state_with_nodes(node("c1", id="a/b?c"))
+    linked = replace(app_state, ui_urls=UI)
 
-    assert "Open in Nomad" not in links_in(html_of(site, "/?agent=c1"))
+    assert "Open in Nomad" not in links_in(html_of(app_state, "/?agent=c1"))
     for page, text in ((html_of(linked, "/?agent=c1"), "Open in Nomad"), (html_of(linked, "/search?q=c1"), "Nomad ↗")):
         assert links_in(page)[text] == "https://nomad.example.org/ui/clients/a%2Fb%3Fc?region=global"
     server = links_in(html_of(linked, "/?agent=a1"))["Open in Nomad"]

@@ -20,7 +20,7 @@ from nomad_exporter.web.status.overview import MAX_ROWS, Overview, build_overvie
 from nomad_exporter.web.status.rows import ClusterRow, FailedPoll, MachineRow
 from nomad_exporter.web.status.words import Moment
 from tests.support.answers import agent
-from tests.support.pages import NOW, failed, fleet, health, record_of, recorded, site_of, store_of
+from tests.support.pages import NOW, app_state_of, failed, fleet, health, record_of, recorded, store_of
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
 SERVER = [recorded(source, "2.0.5/healthy/s1-follower") for source in (HEALTH, SELF, MEMBERS)]
@@ -33,7 +33,7 @@ REJECTED = [failed(source, FailureReason.UNAUTHORIZED, "HTTP 403") for source in
 
 def overview_of(store: Store[Any], after: float = 0.0, *, has_all_rows: bool = False, **filters: Any) -> Overview:
     """Return the page of a store. The ``filters`` are ``clusters``, ``roles`` and ``states``."""
-    situation = whole_situation(site_of(store), NOW + after)
+    situation = whole_situation(app_state_of(store), NOW + after)
     record = record_of(situation)
     if "clusters" in filters:
         situation = in_clusters(situation, filters["clusters"])

@@ -31,7 +31,7 @@ from nomad_exporter.problems.situation.fleet_state import FleetState, next_state
 from nomad_exporter.web.status.recent_changes import MAX_CHANGES
 from tests.support.answers import agent
 from tests.support.html_pages import BROWSER, links_in, names_in, rows_of, text_of
-from tests.support.pages import NOW, failed, fleet, get, handle, health, recorded, site_of, store_of
+from tests.support.pages import NOW, app_state_of, failed, fleet, get, handle, health, recorded, store_of
 from tests.support.sentences import CLIENT_IS_READY, JOBS_NOT_MONITORED, NO_KNOWN_LEADER
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
@@ -43,8 +43,8 @@ MARKUP = "<script>alert('\"&')</script>"
 
 def status(store: Store[Rendered], target: str = "/", changes: Sequence[DatedEvent] = ()) -> Response:
     """Return the status page as a browser receives it."""
-    site = replace(site_of(store), recent_events=lambda: changes)
-    return handle(site, get(target, accept=BROWSER), NOW)
+    app_state = replace(app_state_of(store), recent_events=lambda: changes)
+    return handle(app_state, get(target, accept=BROWSER), NOW)
 
 
 def page_of(store: Store[Rendered], target: str = "/", changes: Sequence[DatedEvent] = ()) -> str:
@@ -191,12 +191,14 @@ def test_strip_has_the_time_since_the_last_change() -> None:
         store.record(agent("a1"), replace_reading(reading, began=at))
         fleet_now = [entry.snapshot for entry in store.entries()]
         known = next_state(known, fleet_now, store.polled_clusters, at, Thresholds(max_age=9000.0))
-    site = replace(site_of(store, Thresholds(max_age=9000.0, health_interval=3000.0)), fleet_state=lambda: known)
-    page = handle(site, get("/", accept=BROWSER), later).body.decode()
+    app_state = replace(
+        app_state_of(store, Thresholds(max_age=9000.0, health_interval=3000.0)), fleet_state=lambda: known
+    )
+    page = handle(app_state, get("/", accept=BROWSER), later).body.decode()
 
     assert "Last hour: impaired 12m, ready 1m" in text_of(page)
     assert '<rect class="warn" x="48" y="2" width="12" height="8"/>' in page
-    assert "] a1 not responding for 11m" in handle(site, get("/"), later).body.decode()
+    assert "] a1 not responding for 11m" in handle(app_state, get("/"), later).body.decode()
 
 
 # Parameters.
@@ -236,7 +238,7 @@ def test_parameters_select_agents(target: str, names: list[str]) -> None:
     ],
 )
 def test_wrong_parameter_is_refused_by_name(target: str, code: int, problem: str) -> None:
-    as_text = handle(site_of(mixed()), get(target), NOW)
+    as_text = handle(app_state_of(mixed()), get(target), NOW)
     as_html = status(mixed(), target)
 
     assert as_text.status_code == as_html.status_code == code
@@ -252,9 +254,9 @@ def test_refresh_is_a_parameter(target: str, seconds: str) -> None:
 
 @pytest.mark.parametrize(("target", "seconds"), [("/", "2"), ("/?refresh=1", "1"), ("/?refresh=off", "")])
 def test_page_that_is_ahead_of_the_record_asks_again_soon(target: str, seconds: str) -> None:
-    site = replace(site_of(mixed()), record_of=lambda *_: RecordWithAlerts(first_record(NOW)))
+    app_state = replace(app_state_of(mixed()), record_of=lambda *_: RecordWithAlerts(first_record(NOW)))
 
-    response = handle(site, get(target, accept=BROWSER), NOW)
+    response = handle(app_state, get(target, accept=BROWSER), NOW)
 
     assert b"Something has just changed" in response.body
     assert response.headers.get("Refresh", "") == seconds
@@ -270,7 +272,7 @@ def test_links_keep_the_other_parameters() -> None:
 
 
 def test_text_has_the_selected_agents() -> None:
-    response = handle(site_of(mixed()), get("/?role=client"), NOW)
+    response = handle(app_state_of(mixed()), get("/?role=client"), NOW)
 
     assert f"OK c1 ready: {CLIENT_IS_READY}" in response.body.decode()
     assert "s1 ready" not in response.body.decode()

@@ -14,7 +14,7 @@ from nomad_exporter.problems.recorder import RecordWithAlerts
 from nomad_exporter.web.status.overview import build_overview
 from tests.support.html_pages import html_of, text_of
 from tests.support.node_lists import REGION, down, judged, node
-from tests.support.region_jobs import gap, given_up, read, service, site_with, unread
+from tests.support.region_jobs import app_state_with, gap, given_up, read, service, unread
 from tests.support.situations import situation_of, with_dead
 
 PAYMENTS = "shop/payments"
@@ -53,9 +53,9 @@ def test_job_that_runs_during_a_pause_is_not_called_down():
 
 def test_page_of_the_job_agrees():
     record = record_after(with_jobs(given_up()), with_jobs(service(PAYMENTS)))
-    site = replace(site_with(read(service(PAYMENTS))), record_of=lambda *_: RecordWithAlerts(record))
+    app_state = replace(app_state_with(read(service(PAYMENTS))), record_of=lambda *_: RecordWithAlerts(record))
 
-    assert f"▲ {RUNS_NOW}" in text_of(html_of(site, "/?job=payments"))
+    assert f"▲ {RUNS_NOW}" in text_of(html_of(app_state, "/?job=payments"))
 
 
 def test_job_that_is_down_again_is_not_named_with_a_job_that_runs():

@@ -11,7 +11,7 @@ from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.web.status.facts import MachineFacts
 from nomad_exporter.web.status.plain_text import render_text
 from tests.support.answers import agent
-from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of
+from tests.support.pages import NOW, app_state_of, failed, fleet, get, handle, recorded, store_of
 from tests.support.region_jobs import given_up, read
 from tests.support.sentences import CLIENT_IS_READY, NO_KNOWN_LEADER, SAFE_TO_STOP, SERVER_IS_READY
 from tests.support.situations import overview_of, with_dead
@@ -21,7 +21,7 @@ CLIENT = [recorded(source, "2.0.5/healthy/c1-client") for source in (HEALTH, SEL
 
 
 def lines_of(store: Store[Rendered], target: str = "/", accept: str = "*/*") -> list[str]:
-    response = handle(site_of(store), get(target, accept=accept), NOW)
+    response = handle(app_state_of(store), get(target, accept=accept), NOW)
     assert (response.status_code, response.media_type.partition(";")[0]) == (200, "text/plain")
     assert response.headers["Vary"] == "Accept"
     return response.body.decode().splitlines()
@@ -40,7 +40,7 @@ def test_clients_other_than_browsers_receive_lines(accept: str) -> None:
 
 @pytest.mark.parametrize("accept", ["text/html", "text/html,application/xhtml+xml,*/*;q=0.8"])
 def test_browsers_receive_html(accept: str) -> None:
-    response = handle(site_of(store_of(*CLIENT)), get("/", accept=accept), NOW)
+    response = handle(app_state_of(store_of(*CLIENT)), get("/", accept=accept), NOW)
 
     assert response.media_type.startswith("text/html")
     assert response.headers["Vary"] == "Accept"
@@ -91,7 +91,7 @@ def test_text_selects_agents() -> None:
     store = fleet("c1", "c2")
 
     assert [line[:10] for line in lines_of(store, "/?agent=c2") if " ready: " in line] == ["UNKNOWN c2"]
-    assert handle(site_of(store), get("/?agent=c3"), NOW).status_code == 404
+    assert handle(app_state_of(store), get("/?agent=c3"), NOW).status_code == 404
 
 
 def test_problems_come_first_then_clusters_values_notices_and_agents() -> None:

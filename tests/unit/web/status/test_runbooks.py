@@ -12,7 +12,7 @@ from nomad_exporter.problems.traits import NEVER
 from nomad_exporter.web.status.runbooks import NOTICES, runbook_of
 from tests.support.html_pages import html_of
 from tests.support.node_lists import REGION
-from tests.support.pages import NOW, get, handle, site_of, store_of
+from tests.support.pages import NOW, app_state_of, get, handle, store_of
 from tests.support.region_jobs import read, service
 
 UNREADY = Problem(kind=Kind.AGENT_NOT_READY, region=REGION, message="", remedy=None)
@@ -21,13 +21,13 @@ UNREADY = Problem(kind=Kind.AGENT_NOT_READY, region=REGION, message="", remedy=N
 
 
 def test_every_kind_has_a_runbook_that_is_served():
-    site = site_of(store_of())
-    html = html_of(site, "/runbooks")
+    app_state = app_state_of(store_of())
+    html = html_of(app_state, "/runbooks")
 
     for kind in Kind:
         runbook = runbook_of(UNREADY.as_kind(kind))
         assert f'id="{runbook}"' in html
-        assert handle(site, get(f"/runbooks?alert={runbook}"), NOW).status_code == 200
+        assert handle(app_state, get(f"/runbooks?alert={runbook}"), NOW).status_code == 200
         assert (runbook == NOTICES) == (kind.value.wait == NEVER)
 
 

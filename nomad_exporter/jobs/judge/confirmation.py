@@ -32,7 +32,7 @@ def is_confirmed(judged: JudgedJob, read_at: float, *, is_autoscaled: bool = Fal
         return _is_lasting_loop(judged, read_at)
     if verdict.condition is Condition.DOWN and read_at - judged.since >= REPLACEMENT:
         return True
-    return read_at - _start_of_wait(judged) >= _patience(judged, is_autoscaled=is_autoscaled)
+    return read_at - _start_of_wait(judged) >= _wait(judged, is_autoscaled=is_autoscaled)
 
 
 def _start_of_wait(judged: JudgedJob) -> float:
@@ -86,7 +86,7 @@ def _awaits_first_replacement(loop: Trouble, read_at: float) -> bool:
     return loop.phase is Phase.AWAITING_REPLACEMENT or has_new_allocation
 
 
-def _patience(judged: JudgedJob, *, is_autoscaled: bool) -> float:
+def _wait(judged: JudgedJob, *, is_autoscaled: bool) -> float:
     verdict = judged.verdict
     start_wait = verdict.cause.row.start_wait if verdict.cause else None
     if verdict.state is JobState.NOT_STARTING and start_wait and start_wait.confirmation is not None:

@@ -1,4 +1,4 @@
-"""Subjects, which are read once for a whole region, and listings, which are the newest answers about them."""
+"""Region lists, which are read once for a whole region, and listings, which are the newest answers to such reads."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ M = TypeVar("M")
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class RegionSource(Source[A], Generic[A, J]):
-    """The source of a subject, and its key in the stores. Its answers have the type ``A``, and its judgements ``J``.
+    """The source of a list, and its key in the stores. Its answers have the type ``A``, and its judgements ``J``.
 
-    Unlike the ``Subject``, the source stays the same when the configuration changes.
+    Unlike the ``RegionList``, the source stays the same when the configuration changes.
     """
 
     role: Role | None = Role.SERVER
@@ -46,16 +46,16 @@ class AskedServer:
 
 @dataclass(frozen=True, slots=True)
 class Listing(Generic[A, J]):
-    """An answer about a subject of a region, and its judgement."""
+    """An answer with one list of a region, and its judgement."""
 
     region: RegionKey
-    subject: Subject[A, J, Any]
+    region_list: RegionList[A, J, Any]
     answer: A
     requested: Instant
     answered: Instant
     server: AskedServer
     judgement: J
-    """What ``subject.judge`` has made of the answer."""
+    """What ``region_list.judge`` has made of the answer."""
     skew: int = 0
     """By how many seconds the clock of the answer and of the judgement was ahead of the clock of ``requested``."""
 
@@ -66,7 +66,7 @@ class Listing(Generic[A, J]):
 
     def is_fresh(self, now: Instant) -> bool:
         """Return whether the answer is recent enough to be shown."""
-        return now.since(self.answered) <= self.subject.max_age
+        return now.since(self.answered) <= self.region_list.max_age
 
 
 def _unchanged(_: RegionKey, answer: A) -> A:
@@ -74,8 +74,8 @@ def _unchanged(_: RegionKey, answer: A) -> A:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Subject(Generic[A, J, M]):
-    """Everything that is specific to one subject, under the current configuration. Durations are in seconds."""
+class RegionList(Generic[A, J, M]):
+    """Everything that is specific to one region list, under the current configuration. Durations are in seconds."""
 
     source: RegionSource[A, J]
     read: Callable[[Session, Snapshot, A | None], A | Failure]
@@ -85,7 +85,7 @@ class Subject(Generic[A, J, M]):
     is_due: Callable[[RegionKey], bool] = lambda _: True
     """Returns False if a region is not to be read now, although the ``interval`` has passed. It must be quick."""
     has_jobs_token: bool = False
-    """Whether the readings of this subject say how long the jobs token is valid."""
+    """Whether the readings of this region list say how long the jobs token is valid."""
     interval: float
     timeout: float
     """The time that one server has for all requests of a read."""
@@ -100,14 +100,14 @@ class Subject(Generic[A, J, M]):
     nothing to add. Otherwise the answer is rendered again.
     """
     annotates_from: Source[Any] | None = None
-    """The subject from which ``annotate`` takes what it adds. After each of its reads, this subject is judged again."""
+    """The list from which ``annotate`` takes what it adds. After each of its reads, this list is judged again."""
     judge: Callable[[A, J | None, float], J]
     """Returns the judgement of an answer, given the previous judgement or None, and Nomad's time of the read."""
     shift: Callable[[J, float], J] = lambda judgement, _seconds: judgement
     """Moves the times that a judgement remembers by a step of Nomad's clock, so that their ages stay the same."""
 
     def covers(self, region: RegionKey) -> bool:
-        """Return whether the subject is read from this region."""
+        """Return whether the region list is read from this region."""
         return self.clusters is None or region.cluster in self.clusters
 
 

@@ -11,8 +11,8 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.read.model import Capability, JobKey
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.output.metrics.family import Samples, one
-from nomad_exporter.regions.metrics import SubjectMetrics, region_family
-from nomad_exporter.regions.subject import RegionSource
+from nomad_exporter.regions.lists import RegionSource
+from nomad_exporter.regions.metrics import RegionListMetrics, region_family
 
 MAX_CLIENTS = 100
 """The maximum number of eligible clients in a region that is judged. The work grows with the square of this number."""
@@ -65,8 +65,8 @@ class Room:
     """The failure of the newest read. It is no failed poll, because a failed poll raises an alert."""
     server: str = ""
     """The server that the newest read has asked."""
-    marks: object = None
-    """What ``read.find_marks`` returned when the result was made."""
+    fingerprint: object = None
+    """What ``read.find_fingerprint`` returned when the result was made."""
     outdated_at: Instant | None = None
     """When the region was first seen to differ from the result. While this is None, no read is due."""
     versions: Mapping[tuple[JobKey, int], Any] = field(default_factory=dict)
@@ -82,7 +82,7 @@ def _indispensable_clients(room: Room) -> Samples:
     return one(len(room.names)) if room.judged_at else ()
 
 
-ROOM_METRICS: SubjectMetrics[Room, Hashable] = SubjectMetrics(
+ROOM_METRICS: RegionListMetrics[Room, Hashable] = RegionListMetrics(
     region_families=(
         region_family(
             "nomad_cluster_indispensable_clients",

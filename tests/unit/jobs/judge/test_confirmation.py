@@ -4,7 +4,7 @@ import pytest
 
 from nomad_exporter.jobs.causes import PlacementReason
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
-from nomad_exporter.jobs.judge.patience import is_confirmed
+from nomad_exporter.jobs.judge.confirmation import is_confirmed
 from nomad_exporter.jobs.read.model import Ending, Jobs, Outcome
 from nomad_exporter.jobs.read.troubles import Origin, Phase
 from tests.support.job_facts import KEY, NOON, batch, deployment, group, loop, service, system, trouble

@@ -1,4 +1,4 @@
-"""How the exporter reads the subjects about jobs: the jobs, their service checks, and the room for a lost client."""
+"""How the exporter reads the jobs of each region, their service checks, and the room for the loss of a client."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.config.jobs import JobsConfig
 from nomad_exporter.config.model import Config
-from nomad_exporter.drain.room.read import find_exemption, find_marks, is_calm, read_room
-from nomad_exporter.drain.room.subject import ROOM, ROOM_METRICS, Exemption, Room
+from nomad_exporter.drain.room.model import ROOM, ROOM_METRICS, Exemption, Room
+from nomad_exporter.drain.room.read import find_exemption, find_fingerprint, is_calm, read_room
 from nomad_exporter.jobs.checks.options import CheckOptions, may_have_acls
 from nomad_exporter.jobs.checks.source import Checks, read_checks
 from nomad_exporter.jobs.checks.summary import sum_checks
@@ -25,18 +25,18 @@ from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.jobs.read.model import Jobs
 from nomad_exporter.jobs.read.options import EligibleNodes, JobOptions, SilentNodes
 from nomad_exporter.jobs.read.source import read_jobs
-from nomad_exporter.jobs.subject import CHECKS, JOBS
+from nomad_exporter.jobs.sources import CHECKS, JOBS
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.source import read_node_list
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.session import Session
-from nomad_exporter.regions.metrics import SubjectMetrics
+from nomad_exporter.regions.lists import Listing, RegionList
+from nomad_exporter.regions.metrics import RegionListMetrics
 from nomad_exporter.regions.store import RegionStore
-from nomad_exporter.regions.subject import Listing, Subject
 
 FindNodes = Callable[[RegionKey], Listing[Nodes, JudgedNodes] | None]
 """Returns the newest listing of the nodes of a region."""
@@ -60,7 +60,7 @@ ROOM_READ_SECONDS = 120.0
 """The time for a whole read, which sends a request for each client and each job, one after the other."""
 
 
-def job_subjects(
+def wire_jobs(
     config: Config,
     find_nodes: FindNodes = lambda _: None,
     find_checks: FindChecks = lambda _: RegionChecks(),
@@ -68,12 +68,12 @@ def job_subjects(
     find_jobs: FindJobs = lambda _: None,
     find_silent_nodes: FindSilentNodes | None = None,
     are_silent_nodes_known: Callable[[RegionKey], bool] = lambda _: True,
-) -> list[Subject[Any, Any, SubjectMetrics[Any, Any]]]:
-    """Return the subjects of the jobs and of their service checks.
+) -> list[RegionList[Any, Any, RegionListMetrics[Any, Any]]]:
+    """Return the region lists of the jobs and of their service checks.
 
     ``consul`` sends a request to Consul, if Consul is configured.
     """
-    jobs = Subject(
+    jobs = RegionList(
         source=JOBS,
         read=partial(_read_jobs, config.jobs, find_nodes, find_jobs, find_silent_nodes),
         clusters=config.jobs.clusters,
@@ -88,7 +88,7 @@ def job_subjects(
         judge=partial(judge_jobs, config.jobs.critical, muted=config.jobs.muted),
         shift=shift_jobs,
     )
-    checks = Subject(
+    checks = RegionList(
         source=CHECKS,
         read=partial(_read_checks, config, consul),
         clusters=jobs.clusters,
@@ -175,11 +175,11 @@ def _recent_nodes(find_nodes: FindNodes, server: Snapshot) -> Listing[Nodes, Jud
     return None
 
 
-def room_subject(
+def wire_room(
     config: Config, regions: RegionStore[Any], clock: Clock, pause: float
-) -> Subject[Any, Any, SubjectMetrics[Any, Any]]:
-    """Return the subject of the room. It is read wherever jobs are, at most once in ``pause`` seconds."""
-    return Subject(
+) -> RegionList[Any, Any, RegionListMetrics[Any, Any]]:
+    """Return the region list of the room. It is read wherever jobs are, at most once in ``pause`` seconds."""
+    return RegionList(
         source=ROOM,
         read=partial(_read, regions),
         clusters=config.jobs.clusters,
@@ -221,6 +221,11 @@ def _read(regions: RegionStore[Any], session: Session, server: Snapshot, previou
 def _with_changes(regions: RegionStore[Any], clock: Clock, region: RegionKey, room: Room) -> Room:
     jobs = regions.get(region, JOBS)
     nodes = regions.get(region, NODES)
-    if room.outdated_at or jobs is None or nodes is None or room.marks == find_marks(jobs.answer, nodes.judgement):
+    if (
+        room.outdated_at
+        or jobs is None
+        or nodes is None
+        or room.fingerprint == find_fingerprint(jobs.answer, nodes.judgement)
+    ):
         return room
     return replace(room, outdated_at=clock())

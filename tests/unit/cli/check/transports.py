@@ -1,4 +1,4 @@
-"""Fake wires to the agents that a check polls, and the replies on them."""
+"""Fake transports to the agents that a check polls, and the replies on them."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from tests.support.answers import AGENT, REFUSED, FakeWire, recorded, self_body
+from tests.support.answers import AGENT, REFUSED, FakeTransport, recorded, self_body
 
 FOLLOWER, LEADER, CLIENT = "2.0.5/healthy/s1-follower", "2.0.5/healthy/s2-leader", "2.0.5/healthy/c1-client"
 
@@ -26,7 +26,7 @@ NO_HEALTH = dict.fromkeys((STALE_PATH, HEALTH.path), Reply(404, b"404 page not f
 LEADER_HOST = "10.0.0.1"
 
 
-class Server(FakeWire):
+class Server(FakeTransport):
     """A server that reports ``indexes`` as its newest entry, one for each poll, the last one from then on."""
 
     def __init__(self, name: str, *indexes: int, host: str = "") -> None:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from nomad_exporter.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.jobs.read.model import Capability, Jobs
-from nomad_exporter.regions.subject import RegionSource
+from nomad_exporter.regions.lists import RegionSource
 
 if TYPE_CHECKING:  # An exporter that reads no jobs does not load the code that reads checks.
     from nomad_exporter.jobs.checks.source import Checks

@@ -4,6 +4,6 @@ from __future__ import annotations
 
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.model import Nodes
-from nomad_exporter.regions.subject import RegionSource
+from nomad_exporter.regions.lists import RegionSource
 
 NODES: RegionSource[Nodes, JudgedNodes] = RegionSource(name="nodes", permission="node:read")

@@ -13,14 +13,16 @@ from nomad_exporter.nodes.judge.all_nodes import judge_nodes, shift_nodes
 from nomad_exporter.nodes.metrics import MINIMAL_NODE_METRICS, NODE_METRICS
 from nomad_exporter.nodes.read.history_source import read_nodes
 from nomad_exporter.nodes.read.model import with_names
-from nomad_exporter.nodes.subject import NODES
-from nomad_exporter.regions.metrics import SubjectMetrics
-from nomad_exporter.regions.subject import Subject
+from nomad_exporter.nodes.sources import NODES
+from nomad_exporter.regions.lists import RegionList
+from nomad_exporter.regions.metrics import RegionListMetrics
 
 
-def node_subject(config: Config, discoveries: Iterable[Discovery] = ()) -> Subject[Any, Any, SubjectMetrics[Any, Any]]:
-    """Return the subject of the nodes, which get the names that these ``discoveries`` have given to their clients."""
-    return Subject(
+def wire_nodes(
+    config: Config, discoveries: Iterable[Discovery] = ()
+) -> RegionList[Any, Any, RegionListMetrics[Any, Any]]:
+    """Return the region list of the nodes, which get the names that these ``discoveries`` have given to clients."""
+    return RegionList(
         source=NODES,
         read=lambda session, _server, previous: read_nodes(session, previous),
         interval=config.poll.interval,

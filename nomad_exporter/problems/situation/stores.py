@@ -1,4 +1,4 @@
-"""The exporter's knowledge: the stores from which every conclusion is drawn."""
+"""The stores from which every conclusion is drawn."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.base.certificates import Chain
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.drain.room.subject import ROOM, Room
+from nomad_exporter.drain.room.model import ROOM, Room
 from nomad_exporter.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_OFF, RegionJobs
-from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.jobs.sources import JOBS
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
-from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nodes.sources import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.situation.fleet_state import FleetState
 from nomad_exporter.problems.situation.region_jobs import all_regions, region_jobs
@@ -23,7 +23,7 @@ from nomad_exporter.regions.store import RegionStore
 
 
 @dataclass(frozen=True, slots=True)
-class Knowledge:
+class Stores:
     """What the exporter knows under one configuration. A reload replaces this value, but not the stores."""
 
     store: Store[Any]

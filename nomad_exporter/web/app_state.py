@@ -1,4 +1,4 @@
-"""The site: all data from which the responses are made."""
+"""The app state: all data from which the responses are made."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from nomad_exporter.output.events.event import DatedEvent
 from nomad_exporter.output.metrics.lines import Sections
 from nomad_exporter.problems.record.record import Record
 from nomad_exporter.problems.recorder import RecordWithAlerts
-from nomad_exporter.problems.situation.knowledge import Knowledge
+from nomad_exporter.problems.situation.stores import Stores
 from nomad_exporter.regions.metrics import RenderedListing, render_listing
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.web.self_metrics import SelfMetrics
@@ -30,8 +30,8 @@ class ReloadError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Site(Knowledge):
-    """What the handlers read: the knowledge with its rendered metrics, and the state of the exporter itself."""
+class AppState(Stores):
+    """What the handlers read: the stores with their rendered metrics, and the state of the exporter itself."""
 
     store: Store[Rendered]
     _: KW_ONLY
@@ -41,7 +41,7 @@ class Site(Knowledge):
     """Requests a reload, whose future may raise ReloadError. None if reloading over HTTP is disabled."""
     recent_events: Callable[[], Sequence[DatedEvent]] = tuple
     """Returns the newest events of the event log, the oldest first."""
-    record_of: Callable[[Knowledge, Instant], RecordWithAlerts]
+    record_of: Callable[[Stores, Instant], RecordWithAlerts]
     """Returns the record of problems with its alerts."""
     sections: Sections = field(default_factory=Sections)
     """Keeps the lines about clusters, discovery, problems and alerts from one scrape to the next."""
