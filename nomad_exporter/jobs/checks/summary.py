@@ -21,7 +21,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 MAX_RESULT_AGE = 600.0
 """For how many seconds a result counts if its allocation has not had another turn."""
 
-LASTING_SECONDS = 25.0
+_LASTING_SECONDS = 25.0
 """For how long a check must be seen failing until its problem is confirmed. That takes three reads by default."""
 
 _TOO_OLD = Failure(
@@ -198,7 +198,7 @@ def _sum_group(name: str, members: Sequence[_Member]) -> GroupChecks:
         return group
     faults = [fault for of_allocation in failing for fault in of_allocation]
     oldest = min(faults, key=lambda fault: (fault.is_warning, fault.streak.began.monotonic))
-    is_lasting = any(fault.seconds >= LASTING_SECONDS for fault in faults)
+    is_lasting = any(fault.seconds >= _LASTING_SECONDS for fault in faults)
     return structs.replace(
         group,
         failing=len(failing),
