@@ -14,10 +14,9 @@ from nomad_exporter.base.text import format_list, printable
 from nomad_exporter.cli.errors import print_warnings
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.file import File
-from nomad_exporter.config.load import load_config, read_file
+from nomad_exporter.config.load import GetNodeName, load_config, read_file
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.raw import RawSettings, locate
-from nomad_exporter.config.task import GetNodeName
 from nomad_exporter.config.watch import FileWatch
 from nomad_exporter.nomad.agent import Agent
 

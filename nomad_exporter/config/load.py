@@ -1,24 +1,28 @@
-"""Loading of the configuration from the flags, the environment and the configuration file."""
+"""Loading of the configuration from the flags, the environment and the configuration file.
+
+Inside a Nomad task, the exporter monitors the agent that runs the task, unless another address is set.
+"""
 
 from __future__ import annotations
 
 import gc
+import os
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Any, NoReturn
 
 from nomad_exporter.config import file as config_file
-from nomad_exporter.config import task, warnings
+from nomad_exporter.config import warnings
 from nomad_exporter.config.errors import ConfigError, DocumentError, UnreadableFile
 from nomad_exporter.config.file import FIELDS, FILE_ONLY_KEYS, AgentEntries, File, parse_value
 from nomad_exporter.config.intervals import PACE_SETTINGS
 from nomad_exporter.config.model import Config, build_agent, build_config, build_seed
 from nomad_exporter.config.parsers import parse_setting
 from nomad_exporter.config.raw import RawSettings, locate
-from nomad_exporter.config.settings import AGENT, DISCOVER, SETTINGS, Settings
-from nomad_exporter.config.task import GetNodeName
+from nomad_exporter.config.settings import AGENT, DISCOVER, SETTINGS, TASK_ADDRESS, Settings
 from nomad_exporter.config.variables import (
     find_proxy_variable,
     read_like_nomad,
@@ -40,6 +44,11 @@ _NO_AGENT_SETTINGS: Mapping[str, Any] = {
     if setting.section in (AGENT, DISCOVER)
 }
 """An empty value for each setting about the default agent. A listed agent inherits none of these settings."""
+
+GetNodeName = Callable[[Agent], str]
+"""Requests the node name of an agent. Returns an empty text if the agent does not answer."""
+
+NO_NODE_NAME = "agent did not report its node name, using the name of this host until a restart"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -182,8 +191,8 @@ def _monitor_listed(raw: RawSettings, file: File, settings: Settings, host_name:
 def _build_default_agent(raw: RawSettings, settings: Settings, host_name: str) -> Agent:
     """Return the agent that the flags and the variables describe, with the names that its messages need."""
     agent = build_agent(settings, host_name)
-    if task.is_task_agent(raw):
-        agent = task.with_workload_identity(agent, raw.environment)
+    if _is_task_agent(raw):
+        agent = with_workload_identity(agent, raw.environment)
     origins = {setting.flag: raw.origin(field) for field, setting in SETTINGS.items() if raw.origin(field)}
     proxy_variable = "" if agent.proxy else find_proxy_variable(agent.address, raw.environment)
     return replace(agent, origins=origins, proxy_variable=proxy_variable)
@@ -210,12 +219,12 @@ def _monitor_default_agent(
             raise ConfigError(field, "requires {}", "discover")
     agent = _build_default_agent(raw, settings, host_name)
     lines = []
-    if task.is_task_agent(raw):
-        name = settings.agent_name or task.request_valid_name(agent, get_node_name)
+    if _is_task_agent(raw):
+        name = settings.agent_name or _request_valid_name(agent, get_node_name)
         if name:
             agent = replace(agent, name=name)
         else:
-            lines.append(task.NO_NODE_NAME)
+            lines.append(NO_NODE_NAME)
     if raw.file:
         # A broken template may have left the agents out of the file.
         lines.insert(0, f"{raw.file} lists no agents: monitoring only {agent.name} at {agent.address}")
@@ -337,3 +346,29 @@ def _fail_at_entry(entries: AgentEntries, error: ConfigError) -> NoReturn:
     """Raise ``error`` as a DocumentError that points to the entry of the wrong setting."""
     named_by_keys = error.with_names(lambda field: SETTINGS[field].key)
     entries[SETTINGS[error.field].key].fail(named_by_keys.problem)
+
+
+def _is_task_agent(raw: RawSettings) -> bool:
+    """Return whether the address of the agent is the socket that Nomad has passed to the task."""
+    return raw.origin("address") == TASK_ADDRESS
+
+
+def with_workload_identity(agent: Agent, environment: Mapping[str, str]) -> Agent:
+    """Return ``agent`` with the token file of the task's workload identity, unless the agent has a token file."""
+    secrets_dir = environment.get("NOMAD_SECRETS_DIR")
+    if not secrets_dir or agent.credentials.token_file is not None:
+        return agent
+    # Nomad can replace the token while the task runs, so the file is better than the variable NOMAD_TOKEN.
+    token_file = Path(secrets_dir, "nomad_token")
+    if not os.path.isfile(token_file):
+        return agent
+    return replace(agent, credentials=replace(agent.credentials, token_file=token_file))
+
+
+def _request_valid_name(agent: Agent, get_node_name: GetNodeName) -> str:
+    """Return the node name that ``agent`` reports, or an empty text if ``--nomad.agent-name`` would not accept it."""
+    reported = get_node_name(agent)
+    try:
+        return str(SETTINGS["agent_name"].parse(reported))
+    except ValueError:
+        return ""

@@ -12,21 +12,80 @@ A setting that this server cannot honour is never silently ignored.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping
+import ssl
+from collections.abc import Callable, Collection, Iterator, Mapping
+from ipaddress import ip_address
 from pathlib import Path
+from typing import Any
 
 from nomad_exporter.base import durations
 from nomad_exporter.base.fingerprints import fingerprint
 from nomad_exporter.base.text import hint_at_invisible, is_printable
-from nomad_exporter.config import parsers, web_tls, yaml
+from nomad_exporter.config import parsers, yaml
 from nomad_exporter.config.errors import ConfigError, UnreadableFile
 from nomad_exporter.config.yaml import YamlNode
 from nomad_exporter.http_server.guard import RateLimit, WebConfig
+from nomad_exporter.http_server.tls import (
+    CIPHERS,
+    CURVES,
+    TLS13_CIPHERS,
+    ServerContext,
+    ServerTls,
+    TlsError,
+    build_context,
+)
 
 Entries = Mapping[str, YamlNode]
 
+CIPHER_SUITES = {name: name for name in (*CIPHERS, *TLS13_CIPHERS)}
+
+CLIENT_AUTH_TYPES = {
+    "NoClientCert": ssl.CERT_NONE,
+    "VerifyClientCertIfGiven": ssl.CERT_OPTIONAL,
+    "RequireAndVerifyClientCert": ssl.CERT_REQUIRED,
+}
+TLS_VERSIONS = {"TLS12": ssl.TLSVersion.TLSv1_2, "TLS13": ssl.TLSVersion.TLSv1_3}
+
+_CREDENTIALS = ("cert", "key", "client_ca")
+"""The keys that hold a PEM text. The same key with the ending ``_file`` names a file instead."""
+
+_CLIENT_NAME = re.compile(r"(?!(DNS|IP|IP Address|URI|email):)[!-~]+")
+"""Visible ASCII, without a prefix such as ``DNS:`` that OpenSSL prints before a name."""
+
+
+def _parse_client_name(text: str) -> str:
+    """Return a subject alternative name in the form in which ``server.tls`` compares it."""
+    if not _CLIENT_NAME.fullmatch(text):
+        raise ValueError("must be a name as in the certificate, without its kind, such as prometheus or 10.0.0.1")
+    try:
+        return str(ip_address(text))
+    except ValueError:
+        return text
+
+
+def _parse_curve(node: YamlNode) -> str:
+    curves = [item.parse(parsers.key_of(CURVES)) for item in node.items()]
+    if len(curves) != 1:
+        node.fail("must have one curve; an order of preference is not supported")
+    return curves[0]
+
+
+_TLS_PARSERS: Mapping[str, Callable[[YamlNode], Any]] = {
+    "client_auth_type": lambda node: node.parse(parsers.key_of(CLIENT_AUTH_TYPES)),
+    "client_allowed_sans": lambda node: frozenset(item.parse(_parse_client_name) for item in node.items()),
+    "min_version": lambda node: node.parse(parsers.key_of(TLS_VERSIONS)),
+    "max_version": lambda node: node.parse(parsers.key_of(TLS_VERSIONS)),
+    "cipher_suites": lambda node: tuple(item.parse(parsers.key_of(CIPHER_SUITES)) for item in node.items()),
+    "prefer_server_cipher_suites": lambda node: node.parse(parsers.boolean),
+    "curve_preferences": _parse_curve,
+}
+"""The parser of each field of ``ServerTls`` that is not a credential."""
+
+_TLS_KEYS = ("cert", "cert_file", "key", "key_file", "client_ca", "client_ca_file", *_TLS_PARSERS)
+"""The keys of the section ``tls_server_config``."""
+
 SECTIONS: Mapping[str, Collection[str]] = {
-    "tls_server_config": web_tls.KEYS,
+    "tls_server_config": _TLS_KEYS,
     "http_server_config": ("http2", "headers"),
     "basic_auth_users": (),
     "rate_limit": ("interval", "burst"),
@@ -79,11 +138,11 @@ def _read(file: Path) -> WebConfig:
     http = _read_section(top, "http_server_config")
     rate_limit = _read_section(top, "rate_limit")
     users = _read_users(top.get("basic_auth_users"))
-    credential_files = web_tls.credential_files(tls)
+    credential_files = _find_credential_files(tls)
     credentials_fingerprint = fingerprint(credential_files)
     context = None
     if "tls_server_config" in top:
-        context = web_tls.read_context(top["tls_server_config"], tls)
+        context = _read_tls_context(top["tls_server_config"], tls)
     headers = _read_headers(http.get("headers"))
     # This file restricts access, so comments and empty sections are not enough.
     has_setting = bool(tls or users or rate_limit or headers) or "http2" in http
@@ -190,3 +249,35 @@ def _find_warnings(top: Entries, http: Entries) -> Iterator[str]:
         yield top["basic_auth_users"].describe("passwords are sent unencrypted without a tls_server_config")
     if "http2" in http and http["http2"].parse(parsers.boolean):
         yield http["http2"].describe("has no effect: the exporter speaks HTTP/1.1")
+
+
+def _read_tls_context(section: YamlNode, entries: Mapping[str, YamlNode]) -> ServerContext:
+    """Return the TLS context that the ``entries`` of the ``section`` describe. Raises DocumentError."""
+    credentials = {name: _read_credential(entries, name) for name in _CREDENTIALS}
+    for name in ("cert", "key"):
+        if credentials[name] is None:
+            section.fail(f"must have a {name}_file")
+    settings = {key: parse(entries[key]) for key, parse in _TLS_PARSERS.items() if key in entries}
+    try:
+        return build_context(ServerTls(**credentials, **settings))
+    except TlsError as error:
+        wrong_node = entries.get(f"{error.field}_file") or entries.get(error.field) or section
+        return wrong_node.fail(error.problem)
+
+
+def _find_credential_files(entries: Mapping[str, YamlNode]) -> list[Path]:
+    """Return the paths of the certificates and the key that the ``entries`` name. Raises DocumentError."""
+    return [_parse_path(node) for key, node in entries.items() if key.endswith("_file")]
+
+
+def _read_credential(entries: Mapping[str, YamlNode], name: str) -> Any:
+    """Return the path of a certificate or key if a file is named, otherwise its text, or None if neither is set."""
+    if f"{name}_file" in entries:
+        return _parse_path(entries[f"{name}_file"])
+    if name in entries:
+        return entries[name].text()
+    return None
+
+
+def _parse_path(node: YamlNode) -> Path:
+    return node.file.parent / node.parse(parsers.path, can_hold_secret=True)

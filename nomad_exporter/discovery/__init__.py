@@ -22,8 +22,8 @@ requests, all under one deadline. ``refresh.py`` is the round itself, which take
    The search leaves out the old names of renamed servers, and decides which dead servers the region still needs.
    ``client_token.py`` then lets a server test the token that clients are to receive.
    ``seed_addresses.py`` adds which of these agents answer only at the address of a seed.
-5. ``roster.py`` builds the roster, whose entries are defined in ``discovered_agent.py``. ``retention.py`` decides which
-   agents stay, and ``presence.py`` says which agents still answer their polls.
+5. ``roster.py`` builds the roster, whose entries are defined in ``discovered_agent.py``, and decides which agents stay.
+   ``presence.py`` says which agents still answer their polls.
 6. ``clones.py`` asks the former address of each node that has moved, to find machines that share a node ID.
 7. ``trust.py`` admits or refuses each address. No other module gives the credentials of a seed to a discovered address.
 

@@ -10,7 +10,6 @@ import msgspec
 from nomad_exporter.agents.bridge import error_response, repeat_health
 from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.cluster import cluster_verdict
-from nomad_exporter.agents.judge.details import verdict_age
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.report import (
     NO_AGENT,
@@ -20,6 +19,7 @@ from nomad_exporter.agents.judge.report import (
     clusters_to_dict,
     clusters_with_quorum,
     summarize,
+    verdict_age,
 )
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list

@@ -8,7 +8,7 @@ from itertools import groupby
 from typing import Any
 
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, ReasonRow
-from nomad_exporter.agents.metrics.transitions import TRANSITIONS
+from nomad_exporter.agents.metrics.polls import TRANSITIONS
 from nomad_exporter.base import durations
 from nomad_exporter.cli import entry
 from nomad_exporter.config.intervals import LONG_INTERVALS

@@ -12,9 +12,10 @@ from nomad_exporter.discovery import client_search, discoverer
 from nomad_exporter.http_server import connection_limit, protocol, request_limits
 from nomad_exporter.jobs.checks import consul
 from nomad_exporter.jobs.checks import nomad as nomad_checks
-from nomad_exporter.jobs.judge import cron, cron_dialect
+from nomad_exporter.jobs.judge import cron
 from nomad_exporter.jobs.metrics import JOBS_PER_HOUR
-from nomad_exporter.jobs.read.endpoints import allocations, dispatched, job_list
+from nomad_exporter.jobs.read import run_lists
+from nomad_exporter.jobs.read.endpoints import allocations, job_list
 from nomad_exporter.jobs.read.endpoints.fields import NAME_LIMIT
 from nomad_exporter.jobs.read.session import BODY_LIMIT, MAX_SINGLE_REQUESTS
 from nomad_exporter.nodes.metrics import NODES_PER_HOUR
@@ -103,7 +104,7 @@ LIMITS = (
     ),
     Limit(
         "dispatched runs of a job that are judged",
-        f"{dispatched.RUNS_LIMIT} ended and {dispatched.RUNS_LIMIT} active",
+        f"{run_lists.RUNS_LIMIT} ended and {run_lists.RUNS_LIMIT} active",
         "the older ended runs and the newer active runs are left out",
     ),
     Limit(
@@ -164,7 +165,7 @@ INTERNAL_LIMITS = (
         "the nodes that changed longest ago are left out",
     ),
     Limit("cron expressions of a periodic job", str(cron.MAX_EXPRESSIONS), "a missed launch is not detected"),
-    Limit("characters of a cron expression", str(cron_dialect.MAX_LENGTH), "a missed launch is not detected"),
+    Limit("characters of a cron expression", str(cron.MAX_EXPRESSION_LENGTH), "a missed launch is not detected"),
     Limit(
         "size of a list of allocations, before and after decompression",
         format_size(BODY_LIMIT),

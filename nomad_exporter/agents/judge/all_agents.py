@@ -7,8 +7,14 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.live import live
-from nomad_exporter.agents.judge.quorum.agent import ServerQuorum, agent_verdict, server_quorums
-from nomad_exporter.agents.judge.quorum.client import NO_KNOWN_SERVERS, KnownServers, find_known_servers
+from nomad_exporter.agents.judge.quorum.agent import (
+    NO_KNOWN_SERVERS,
+    KnownServers,
+    ServerQuorum,
+    agent_verdict,
+    find_known_servers,
+    server_quorums,
+)
 from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.ready import ready
 from nomad_exporter.agents.judge.reasons import NOT_POLLED_REASONS, Question, VerdictReason

@@ -14,9 +14,9 @@ from enum import StrEnum
 from nomad_exporter.agents.judge.all_agents import AgentState, JudgedAgent
 from nomad_exporter.agents.judge.live import may_listen_elsewhere
 from nomad_exporter.agents.judge.quorum.lookup import TermLeader
-from nomad_exporter.agents.judge.quorum.messages import describe_voters
 from nomad_exporter.agents.judge.quorum.server import NO_CONFIGURATION, judge_stop, quorum_verdict
 from nomad_exporter.agents.judge.quorum.state import QuorumState, VoterHealth
+from nomad_exporter.agents.judge.quorum.texts import describe_voters
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.server_health import (
     are_polls_overdue,

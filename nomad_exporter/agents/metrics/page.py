@@ -9,9 +9,8 @@ from typing import Any, NamedTuple
 from nomad_exporter.agents.judge.all_agents import JudgedAgent
 from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.agents.metrics import ANSWERS
-from nomad_exporter.agents.metrics.polls import AGENT_INFO, EXPIRY, OMITTED, OMITTED_FAMILIES, POLLS
+from nomad_exporter.agents.metrics.polls import AGENT_INFO, EXPIRY, OMITTED, OMITTED_FAMILIES, POLLS, TRANSITIONS
 from nomad_exporter.agents.metrics.render import Rendered, RenderedAnswer
-from nomad_exporter.agents.metrics.transitions import TRANSITIONS
 from nomad_exporter.agents.metrics.verdicts import CLUSTERS, VERDICTS, AgentAtScrape
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant

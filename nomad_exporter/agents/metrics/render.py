@@ -13,8 +13,15 @@ from nomad_exporter.agents.budget import ValueBudget
 from nomad_exporter.agents.chains import chain_of_agent
 from nomad_exporter.agents.metrics import ANSWERS
 from nomad_exporter.agents.metrics.agent_self import INFO, registered_info, unknown
-from nomad_exporter.agents.metrics.polls import AGENT_INFO, EXPIRY, OMITTED, OMITTED_FAMILIES, POLLS, Omitted
-from nomad_exporter.agents.metrics.transitions import TRANSITIONS
+from nomad_exporter.agents.metrics.polls import (
+    AGENT_INFO,
+    EXPIRY,
+    OMITTED,
+    OMITTED_FAMILIES,
+    POLLS,
+    TRANSITIONS,
+    Omitted,
+)
 from nomad_exporter.agents.metrics.verdicts import CLUSTERS, VERDICTS
 from nomad_exporter.agents.snapshot import Snapshot, SourceState
 from nomad_exporter.base.clock import Instant

@@ -14,9 +14,8 @@ from nomad_exporter.cli.init.alerts_file import read_changes
 from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.job import ExporterJob, NoJob
 from nomad_exporter.cli.init.job_text import format_job
-from nomad_exporter.cli.init.prometheus import SCRAPE_INTERVAL, format_prometheus_config
+from nomad_exporter.cli.init.prometheus import SCRAPE_INTERVAL, format_prometheus_config, plan_scrape_jobs
 from nomad_exporter.cli.init.rules import RuleChanges, change_rules, join_meta, list_alerts, list_severities
-from nomad_exporter.cli.init.scrape_jobs import plan_scrape_jobs
 from nomad_exporter.cli.init.side_effects import list_side_effects
 from nomad_exporter.cli.init.survey import Cluster
 from nomad_exporter.cli.init.yaml_text import format_yaml, parse_yaml

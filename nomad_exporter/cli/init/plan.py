@@ -12,15 +12,21 @@ from pathlib import Path
 
 import click
 
-from nomad_exporter.cli.init import files, saved
-from nomad_exporter.cli.init.choice import Choice, InitRequest, choose_settings
+from nomad_exporter.cli.init import files
+from nomad_exporter.cli.init.choice import (
+    Choice,
+    InitRequest,
+    choose_settings,
+    with_remembered,
+    without_foreign_variables,
+)
 from nomad_exporter.cli.init.endpoint import Endpoint, find_endpoint
 from nomad_exporter.cli.init.job import ExporterJob, NoJob, plan_job
 from nomad_exporter.cli.init.outdated import Review, review_alertmanager
+from nomad_exporter.cli.init.prometheus import may_have_tls
 from nomad_exporter.cli.init.routes import checksum_routes
 from nomad_exporter.cli.init.rules import CHANGED_MARK
 from nomad_exporter.cli.init.saved_file import KEYS, SAVED_FILE, VERSION, Saved, format_saved
-from nomad_exporter.cli.init.scrape_jobs import may_have_tls
 from nomad_exporter.cli.init.side_effects import describe_waits
 from nomad_exporter.cli.init.survey import Cluster, survey_clusters
 from nomad_exporter.config import parsers
@@ -130,7 +136,7 @@ def _require_saved_file_beside_rules(directory: Path) -> None:
 def _require_settings(request: InitRequest, choice: Choice) -> None:
     """Raise ClickException if an update would write a default set-up, as in a mistyped directory."""
     directory = request.directory
-    if os.path.lexists(directory / SAVED_FILE) or saved.without_foreign_variables(choice.given, request.raw):
+    if os.path.lexists(directory / SAVED_FILE) or without_foreign_variables(choice.given, request.raw):
         return
     command = shlex.join(["nomad-exporter", "init", str(directory)])
     raise click.ClickException(
@@ -168,7 +174,7 @@ def _naming_saved_file(directory: Path, choice: Choice) -> Iterator[None]:
 
 
 def _load_exporter(request: InitRequest, choice: Choice) -> PlannedExporter:
-    raw = saved.with_remembered(request.raw, choice.remembered)
+    raw = with_remembered(request.raw, choice.remembered)
     file = read_file(raw) if "file" in choice.remembered else choice.given_file
     config = _load_without_token(raw, file)
     try:

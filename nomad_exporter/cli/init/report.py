@@ -10,15 +10,14 @@ import click
 
 from nomad_exporter.base.text import format_list, printable
 from nomad_exporter.cli.errors import print_line, print_warnings
-from nomad_exporter.cli.init import files, next_steps, saved
-from nomad_exporter.cli.init.choice import Choice, InitRequest
+from nomad_exporter.cli.init import files, next_steps
+from nomad_exporter.cli.init.choice import Choice, InitRequest, describe_changes, format_flag, to_flags
 from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.files import ALERTMANAGER_CONFIG, PROMETHEUS_CONFIG, select_updated
 from nomad_exporter.cli.init.plan import Plan
-from nomad_exporter.cli.init.prometheus import PASSWORD_FILE
+from nomad_exporter.cli.init.prometheus import PASSWORD_FILE, may_have_tls, seeds_by_region
 from nomad_exporter.cli.init.routes import LINE_MARKS
 from nomad_exporter.cli.init.saved_file import SAVED_FILE
-from nomad_exporter.cli.init.scrape_jobs import may_have_tls, seeds_by_region
 from nomad_exporter.cli.init.survey import Cluster
 from nomad_exporter.cli.init.writing import FileOutcome, format_outcomes
 from nomad_exporter.config.settings import SETTINGS
@@ -61,7 +60,7 @@ def _format_first_steps(request: InitRequest, plan: Plan) -> str:
     if "alertmanager_file" in choice.values:
         return next_steps.format_steps_for_services(request.directory, choice.values["alertmanager_file"])
     remembered = {name: value for name, value in choice.remembered.items() if name in (*SETTINGS, "file")}
-    flags = [*saved.to_flags(remembered), *request.flags]
+    flags = [*to_flags(remembered), *request.flags]
     is_listed_in_file = exporter.file.has_agents_or_seeds
     return next_steps.format_next_steps(
         request.directory, exporter.endpoint, plan.clusters, plan.job, flags, is_listed_in_file=is_listed_in_file
@@ -73,13 +72,13 @@ def _describe_remembered(request: InitRequest, plan: Plan) -> Iterator[str]:
     choice = plan.choice
     file = request.directory / SAVED_FILE
     if choice.remembered_in_use:
-        flags = [saved.format_flag(name, choice.remembered) for name in choice.remembered_in_use]
+        flags = [format_flag(name, choice.remembered) for name in choice.remembered_in_use]
         yield f"These settings are from {file}: {' '.join(flags)}"
 
 
 def _describe_changes(directory: Path, choice: Choice, *, is_config_written: bool) -> Iterator[str]:
     """Yield a sentence for each saved setting that has changed."""
-    changes = list(saved.describe_changes(directory, choice.old.values, choice.values_to_save))
+    changes = list(describe_changes(directory, choice.old.values, choice.values_to_save))
     yield from changes
     about_exporter = choice.given.keys() - {"alerts_file", "alertmanager_file"}
     if changes and not is_config_written and any(map(choice.is_changed, about_exporter)):

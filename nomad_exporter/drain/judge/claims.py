@@ -15,8 +15,7 @@ from typing import NamedTuple
 
 from nomad_exporter.drain.judge.arithmetic import NOTHING, Demand, Rooms, Span, may_fit, must_fit
 from nomad_exporter.drain.judge.groups import GroupState
-from nomad_exporter.drain.judge.needs import Need
-from nomad_exporter.drain.judge.requirements import requirements_of
+from nomad_exporter.drain.judge.requirements import Need, requirements_of
 from nomad_exporter.drain.judge.rooms import Resource, find_rooms, size_of
 from nomad_exporter.drain.read.allocations import BATCH_TYPES, PlacedAllocation
 from nomad_exporter.drain.read.layout import Layout

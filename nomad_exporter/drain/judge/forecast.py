@@ -11,9 +11,8 @@ from typing import NamedTuple
 from nomad_exporter.base.text import format_count, format_list
 from nomad_exporter.drain.judge.arithmetic import Demand, count_places, find_shortages
 from nomad_exporter.drain.judge.claims import fits_beside
-from nomad_exporter.drain.judge.groups import GroupState
+from nomad_exporter.drain.judge.groups import GroupState, find_dropped, find_hazard
 from nomad_exporter.drain.judge.moving_groups import Move, MovingGroup, examine_group, find_move
-from nomad_exporter.drain.judge.replacement import find_dropped, find_hazard
 from nomad_exporter.drain.judge.rooms import Resource, find_rooms
 from nomad_exporter.drain.read.allocations import BATCH_TYPES
 from nomad_exporter.drain.read.layout import Layout

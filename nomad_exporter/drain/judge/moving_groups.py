@@ -8,10 +8,15 @@ from dataclasses import dataclass
 
 from nomad_exporter.drain.judge.arithmetic import Demand, Rooms, Span, can_overfill
 from nomad_exporter.drain.judge.claims import Claim, find_claims, find_replaced, find_widest_rooms
-from nomad_exporter.drain.judge.groups import GroupState, Variant, find_groups
-from nomad_exporter.drain.judge.needs import Need, need_beside_blocked_canary, need_of
-from nomad_exporter.drain.judge.replacement import find_dropped
-from nomad_exporter.drain.judge.requirements import Requirement, not_understood, requirements_of
+from nomad_exporter.drain.judge.groups import GroupState, Variant, find_dropped, find_groups
+from nomad_exporter.drain.judge.requirements import (
+    Need,
+    Requirement,
+    need_beside_blocked_canary,
+    need_of,
+    not_understood,
+    requirements_of,
+)
 from nomad_exporter.drain.judge.rooms import Resource, find_rooms
 from nomad_exporter.drain.read.layout import Layout
 from nomad_exporter.drain.read.specifications import GroupDemand

@@ -1,9 +1,11 @@
-"""``/v1/allocations`` with resources: what the allocations of a region hold on their clients.
+"""The lists of allocations: what the allocations of a region hold on their clients, and which of their tasks run.
 
 ``/v1/node/ID/allocations`` is not used. It answers with an empty list if the token may read only nodes.
 """
 
 from __future__ import annotations
+
+from collections.abc import Mapping
 
 import msgspec
 from msgspec import Struct
@@ -17,12 +19,14 @@ from nomad_exporter.jobs.read.endpoints.fields import (
     escape,
     filter_text,
     job_key,
+    job_path,
     to_seconds,
 )
 from nomad_exporter.jobs.read.endpoints.node import Cpu, MemoryAmount
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.jobs.read.session import JobRequest
 from nomad_exporter.nomad.bounded import BoundedDecoder
+from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import MIB
 
 BODY_LIMIT = 256 * MIB
@@ -210,3 +214,34 @@ ACCESS_TO_ALL_NAMESPACES = access_request("nomad-exporter-no-such-namespace")
 The list of allocations silently leaves out the namespaces that the token may not read, and with them the room that
 their allocations hold. A rule that denies a single namespace goes unnoticed, so an answer names what it covers.
 """
+
+
+IdleTasks = Mapping[str, frozenset[str]]
+"""The names of the tasks that do not run, by the ID of their allocation."""
+
+
+class _TaskState(Struct, gc=False, rename="pascal"):
+    state: str
+
+
+class _TasksEntry(Struct, gc=False, rename="pascal"):
+    id: str = msgspec.field(name="ID")
+    task_states: dict[str, _TaskState] | None = None
+
+
+_TASKS_BODY = BoundedDecoder(Decoder(list[_TasksEntry]))
+
+
+def idle_tasks_request(namespace: str, job_id: str) -> JobRequest[IdleTasks]:
+    """Return the request for the tasks of a job that do not run.
+
+    Nomad calls an allocation running as soon as any task runs, even if that is only a sidecar or a prestart task.
+    """
+    return JobRequest(job_path(namespace, job_id, "/allocations"), _decode, accepts_gzip=True)
+
+
+def _decode(reply: Reply) -> IdleTasks:
+    return {
+        entry.id: frozenset(name for name, task in (entry.task_states or {}).items() if task.state != "running")
+        for entry in _TASKS_BODY.decode(reply.body)
+    }

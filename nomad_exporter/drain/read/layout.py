@@ -15,13 +15,14 @@ from nomad_exporter.drain.read.allocations import (
     ALLOCATIONS,
     BATCH_TYPES,
     LASTING_ROLES,
+    IdleTasks,
     OfJob,
     PlacedAllocation,
     crashed_jobs_request,
+    idle_tasks_request,
 )
 from nomad_exporter.drain.read.deployments import DEPLOYMENTS
 from nomad_exporter.drain.read.specifications import JobDemand, versions_request
-from nomad_exporter.drain.read.tasks import IdleTasks, idle_tasks_request
 from nomad_exporter.jobs.read.endpoints.fields import Name, shown
 from nomad_exporter.jobs.read.endpoints.node import Client, client_request
 from nomad_exporter.jobs.read.model import JobKey

@@ -13,8 +13,7 @@ from typing import NamedTuple
 
 from nomad_exporter.drain.judge.arithmetic import Demand, Rooms, Span, count_places, find_shortages, may_fit
 from nomad_exporter.drain.judge.groups import GroupState, find_groups
-from nomad_exporter.drain.judge.needs import Need, need_of
-from nomad_exporter.drain.judge.requirements import MAX_ALLOCATIONS, requirements_of
+from nomad_exporter.drain.judge.requirements import MAX_ALLOCATIONS, Need, need_of, requirements_of
 from nomad_exporter.drain.judge.rooms import CPU, DISK, MEMORY, Resource, find_rooms
 from nomad_exporter.drain.read.allocations import BATCH_TYPES
 from nomad_exporter.drain.read.layout import Layout

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from nomad_exporter.base.text import format_list, printable
-from nomad_exporter.jobs.judge.batch import judge_batch
 from nomad_exporter.jobs.judge.checks import with_checks
-from nomad_exporter.jobs.judge.runs import judge_parameterized, judge_periodic
+from nomad_exporter.jobs.judge.runs import judge_batch, judge_parameterized, judge_periodic
 from nomad_exporter.jobs.judge.services import judge_service
 from nomad_exporter.jobs.judge.verdict import LASTING_KINDS, Diagnosis, JobVerdict, build_verdict
 from nomad_exporter.jobs.read.check_results import NO_CHECKS, JobChecks

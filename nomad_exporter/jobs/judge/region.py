@@ -13,7 +13,7 @@ from nomad_exporter.base.text import format_count
 from nomad_exporter.jobs.judge.verdict import JudgedJobs, Tally
 from nomad_exporter.jobs.read.check_results import Omission, RegionChecks
 from nomad_exporter.jobs.read.model import Obstacle
-from nomad_exporter.jobs.read.obstacles import OBSTACLES
+from nomad_exporter.jobs.read.session import OBSTACLES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.output.reports.remedy import Remedy

@@ -1,15 +1,17 @@
-"""The requests of one read of jobs: which token they have, and how many of them a read may send."""
+"""The requests of one read of jobs: which token they have, how many a read may send, and what can prevent them all."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import KW_ONLY, dataclass, replace
 from functools import partial
 from itertools import takewhile
 from typing import TypeVar
 
+from nomad_exporter.jobs.read.model import Obstacle
 from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.mistakes import RUN_INIT
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import NoLeader, NomadRequest, Session
 from nomad_exporter.nomad.sizes import MIB
@@ -35,6 +37,23 @@ _OUT_OF_TIME = Failure(
 
 _AFFECTS_ONE_REQUEST = (FailureReason.STATUS, FailureReason.DECODE, FailureReason.TOO_LARGE, FailureReason.REDIRECT)
 """The failures after which a request about another job can still succeed."""
+
+POLICY_REMEDY = (
+    f"Set --nomad.jobs-token-file to a file with a valid token that has list-jobs and read-job. {RUN_INIT} Do not "
+    "give these capabilities to the agent token, which clients receive."
+)
+
+OBSTACLES: Mapping[Obstacle, Failure] = {
+    Obstacle.PERMISSION: Failure(
+        FailureReason.UNAUTHORIZED, "no valid token has the capability list-jobs", remedy=POLICY_REMEDY
+    ),
+    Obstacle.VERSION: Failure(
+        FailureReason.STATUS,
+        "Nomad is older than 1.4",
+        remedy="Upgrade the servers to Nomad 1.4 or later. To monitor no jobs, set --no-poll.jobs.",
+    ),
+}
+"""The cause and the remedy of each obstacle. If the user has asked for jobs, a read fails with this failure."""
 
 
 @dataclass(frozen=True, eq=False)

@@ -48,15 +48,13 @@ from nomad_exporter.jobs.read.assembly import Memory, assemble
 from nomad_exporter.jobs.read.changed_nodes import read_changed_nodes
 from nomad_exporter.jobs.read.client_symptoms import clients_with_failures
 from nomad_exporter.jobs.read.details import RegionDetails, read_details, with_remaining_checks
-from nomad_exporter.jobs.read.endpoints.dispatched import REVERSE_VERSION
 from nomad_exporter.jobs.read.endpoints.job_list import JobList, read_job_list
 from nomad_exporter.jobs.read.endpoints.starts import read_starts
 from nomad_exporter.jobs.read.fact_kinds import JobFacts, read_job_facts
 from nomad_exporter.jobs.read.model import Capability, JobKey, Jobs, Obstacle
-from nomad_exporter.jobs.read.obstacles import OBSTACLES, POLICY_REMEDY
 from nomad_exporter.jobs.read.options import JobOptions
-from nomad_exporter.jobs.read.run_lists import RunLists, read_run_lists
-from nomad_exporter.jobs.read.session import JobSession
+from nomad_exporter.jobs.read.run_lists import REVERSE_VERSION, RunLists, read_run_lists
+from nomad_exporter.jobs.read.session import OBSTACLES, POLICY_REMEDY, JobSession
 from nomad_exporter.jobs.read.silent_nodes import (
     find_silent_jobs,
     jobs_by_node,

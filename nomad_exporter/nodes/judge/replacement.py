@@ -18,8 +18,8 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from nomad_exporter.nodes.judge.conditions import GONE, NodeCondition
 from nomad_exporter.nodes.judge.verdict import JudgedNode
+from nomad_exporter.nodes.read.history import pair_with_later_nodes
 from nomad_exporter.nodes.read.model import Nodes
-from nomad_exporter.nodes.read.succession import pair_with_later_nodes
 
 EXCHANGE_SECONDS = 600.0
 """How far apart a loss and a registration may be, in either order, to count as the exchange of one machine."""

@@ -11,9 +11,9 @@ from typing import NamedTuple
 
 from nomad_exporter.nodes.judge.conditions import GONE, NodeCondition
 from nomad_exporter.nodes.judge.ephemeral import NO_EPHEMERAL_NODES, EphemeralNodes
+from nomad_exporter.nodes.read.history import pair_with_later_nodes
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Drain, Driver, Node
-from nomad_exporter.nodes.read.succession import pair_with_later_nodes
 
 KEPT_SECONDS = 3600.0
 """For how long after its loss a node stays lost even if Nomad removes it. A purge looks the same, so this is short."""

@@ -8,9 +8,8 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.nodes.read.history import HistorySearch
+from nomad_exporter.nodes.read.history import HistorySearch, successors_with_same_name
 from nomad_exporter.nodes.read.node import NODE_STATUSES, Node
-from nomad_exporter.nodes.read.succession import successors_with_same_name
 from nomad_exporter.nomad.agent import RegionKey
 
 

@@ -15,9 +15,8 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.adapter import Adapter, Limits
 from nomad_exporter.nomad.client.connection_limit import try_half_handshake
 from nomad_exporter.nomad.client.errors import CLOSED_ERRORS, Dropped
-from nomad_exporter.nomad.client.network import Network
+from nomad_exporter.nomad.client.network import Network, resolve
 from nomad_exporter.nomad.client.proxy import connect_to_proxy, open_tunnel
-from nomad_exporter.nomad.client.resolver import resolve
 from nomad_exporter.nomad.client.sockets import connect, remaining, shut_down
 from nomad_exporter.nomad.client.stream import WATCHDOG, Stream
 from nomad_exporter.nomad.client.tls import Certificates, Trust, read_certificates, unverified_context

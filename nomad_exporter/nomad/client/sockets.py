@@ -9,8 +9,7 @@ import time
 from contextlib import suppress
 
 from nomad_exporter.nomad.agent import Address
-from nomad_exporter.nomad.client.network import Network
-from nomad_exporter.nomad.client.resolver import Target, resolve
+from nomad_exporter.nomad.client.network import Network, Target, resolve
 
 MIN_CONNECT_SECONDS = 2.0
 """The least time that a TCP connect gets, if the timeout allows it. A lost SYN is sent again after one second."""

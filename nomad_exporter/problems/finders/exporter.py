@@ -6,8 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from nomad_exporter.agents.judge.cluster import ClusterState
-from nomad_exporter.agents.judge.quorum.messages import format_names
-from nomad_exporter.agents.judge.quorum.remedies import MONITOR_WHOLE_CLUSTER
+from nomad_exporter.agents.judge.quorum.texts import MONITOR_WHOLE_CLUSTER, format_names
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.base.text import format_list
 from nomad_exporter.discovery.cluster import Discovery

@@ -8,8 +8,7 @@ from dataclasses import replace
 
 from nomad_exporter.agents.history import Transition
 from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus, cluster_verdict
-from nomad_exporter.agents.judge.quorum.messages import describe_visible_voters, describe_voters
-from nomad_exporter.agents.judge.quorum.remedies import running_voters_remedy
+from nomad_exporter.agents.judge.quorum.texts import describe_visible_voters, describe_voters, running_voters_remedy
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.agents.judge.verdict import Verdict

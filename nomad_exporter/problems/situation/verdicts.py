@@ -8,8 +8,8 @@ from typing import Any, TypeVar
 
 from nomad_exporter.agents.judge.all_agents import JudgedAgent, judge_agents
 from nomad_exporter.agents.judge.cluster import ClusterState, cluster_states
-from nomad_exporter.agents.judge.quorum.client import NO_KNOWN_SERVERS, find_known_servers, find_server_with_same_name
-from nomad_exporter.agents.judge.quorum.remedies import AWAIT_DISCOVERY, LIST_EVERY_SERVER, with_monitoring_advice
+from nomad_exporter.agents.judge.quorum.agent import NO_KNOWN_SERVERS, find_known_servers, find_server_with_same_name
+from nomad_exporter.agents.judge.quorum.texts import AWAIT_DISCOVERY, LIST_EVERY_SERVER, with_monitoring_advice
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot

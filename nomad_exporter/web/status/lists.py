@@ -23,9 +23,8 @@ from nomad_exporter.problems.situation.statuses import MachineStatus
 from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import enum_parameter, first_value, is_number_in, selected_clusters
-from nomad_exporter.web.status.frame import PageFrame, build_frame
+from nomad_exporter.web.status.frame import Link, PageFrame, build_frame
 from nomad_exporter.web.status.jobs import JobRow, ShownJob, find_jobs, job_row
-from nomad_exporter.web.status.links import Link
 from nomad_exporter.web.status.machines import Machine, find_machines
 from nomad_exporter.web.status.matching import matching_jobs, matching_machines, split_words
 from nomad_exporter.web.status.plain_text import job_line, render_lists_text

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
-from nomad_exporter.agents.judge.quorum.messages import UNSEEN_LINKS
+from nomad_exporter.agents.judge.quorum.texts import UNSEEN_LINKS
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.report import build_report
 from nomad_exporter.agents.judge.tone import Tone

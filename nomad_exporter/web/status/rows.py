@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus, cluster_verdict
-from nomad_exporter.agents.judge.quorum.messages import describe_visible_voters
+from nomad_exporter.agents.judge.quorum.texts import describe_visible_voters
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.agents.judge.verdict import Verdict

@@ -19,11 +19,11 @@ from nomad_exporter.jobs.checks.options import CheckOptions
 from nomad_exporter.jobs.checks.source import read_checks
 from nomad_exporter.jobs.conditions import BROKEN
 from nomad_exporter.jobs.read.check_results import Provider, RegionChecks
-from nomad_exporter.jobs.read.endpoints.dispatched import RUNS_LIMIT
 from nomad_exporter.jobs.read.endpoints.placements import placements_request
 from nomad_exporter.jobs.read.fact_kinds import SCALE_REFRESHES
 from nomad_exporter.jobs.read.model import JobKey, Jobs
 from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.read.run_lists import RUNS_LIMIT
 from nomad_exporter.jobs.read.session import MAX_SINGLE_REQUESTS
 from nomad_exporter.jobs.read.source import read_jobs
 from nomad_exporter.jobs.sources import CHECKS, JOBS

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 import nomad_exporter
-from nomad_exporter.config.task import NO_NODE_NAME
+from nomad_exporter.config.load import NO_NODE_NAME
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import run, running
 from tests.support.scraping import lines_of, parse_page

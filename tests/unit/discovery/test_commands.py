@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 
-from nomad_exporter.agents.judge.quorum.remedies import AWAIT_DISCOVERY
+from nomad_exporter.agents.judge.quorum.texts import AWAIT_DISCOVERY
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.cli import entry
 from nomad_exporter.cli.errors import ERRORS

@@ -11,7 +11,7 @@ import pytest
 
 from nomad_exporter.discovery.cluster import with_seeds
 from nomad_exporter.discovery.refresh import refresh
-from nomad_exporter.discovery.retention import LOST_SECONDS
+from nomad_exporter.discovery.roster import LOST_SECONDS
 from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nodes.read.source import FIRST_PAGE

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.discovery.log import log_discoveries
-from nomad_exporter.discovery.retention import LOST_SECONDS
+from nomad_exporter.discovery.roster import LOST_SECONDS
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.models import Role

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.agents.judge.quorum.remedies import MONITOR_WHOLE_CLUSTER
+from nomad_exporter.agents.judge.quorum.texts import MONITOR_WHOLE_CLUSTER
 from nomad_exporter.agents.judge.ready import ready as ready_verdict
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, VerdictReason
 from nomad_exporter.discovery.gaps import find_refusals

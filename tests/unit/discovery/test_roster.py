@@ -9,8 +9,7 @@ import pytest
 from nomad_exporter.discovery.discovered_agent import SUCCESSION_SECONDS
 from nomad_exporter.discovery.inventory import Clients, Inventory, Server, Servers
 from nomad_exporter.discovery.presence import Presence
-from nomad_exporter.discovery.retention import LOST_SECONDS
-from nomad_exporter.discovery.roster import next_roster
+from nomad_exporter.discovery.roster import LOST_SECONDS, next_roster
 from nomad_exporter.discovery.seeds import SeedInfo
 from nomad_exporter.discovery.server_search import with_missing_servers
 from nomad_exporter.nodes.read.node import Node

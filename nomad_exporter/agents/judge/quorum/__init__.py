@@ -7,13 +7,13 @@ followers are assumed to reach each other.
 The verdict is reached in these steps:
 
 1. ``view``: collect what each monitored server reports.
-2. ``group``: join the views that share a voter into a Raft group, and choose the view to believe.
+2. ``group``: join the views that share a voter into a Raft group, choose the view to believe, and count voters.
 3. ``evidence``: judge each voter by gossip, by its own polls and by autopilot. ``lookup`` indexes the views for this.
-   ``reach`` tells dead voters from those that only the exporter cannot reach.
-4. ``state``: sum up the group, with its voters (``count``), its leader, and any conflict between its servers.
-5. ``server``: decide whether one server may be stopped. ``messages`` and ``remedies`` explain the decision.
+   ``evidence`` also tells dead voters from those that only the exporter cannot reach.
+4. ``state``: sum up the group, with its voters, its leader, and any conflict between its servers.
+5. ``server``: decide whether one server may be stopped. ``texts`` explains the decision.
 
-``agent`` is the entry point for any agent. It passes clients on to ``client``.
+``agent`` is the entry point for any agent. It also judges clients.
 
 Each voter is in one of three conditions:
 

@@ -4,30 +4,28 @@ from __future__ import annotations
 
 from functools import partial
 
-from nomad_exporter.agents.judge.quorum.count import is_safe
-from nomad_exporter.agents.judge.quorum.messages import (
+from nomad_exporter.agents.judge.quorum.group import is_safe
+from nomad_exporter.agents.judge.quorum.state import QuorumState, latest
+from nomad_exporter.agents.judge.quorum.texts import (
+    LIST_EVERY_SERVER,
     ONLY_THE_QUORUM,
+    REPAIR_EACH_SERVER,
     UNSEEN_LINKS,
+    blocked_leader_remedy,
     describe_blocked_leader,
     describe_lost_quorum,
     describe_stall,
     describe_unmonitored,
     describe_unreachable,
     describe_voters,
-    format_names,
-)
-from nomad_exporter.agents.judge.quorum.remedies import (
-    LIST_EVERY_SERVER,
-    REPAIR_EACH_SERVER,
-    blocked_leader_remedy,
     evidence_remedy,
+    format_names,
     lost_quorum_remedy,
     moved_voters_remedy,
     shortage_remedy,
     silent_voters_remedy,
     unread_leader_remedy,
 )
-from nomad_exporter.agents.judge.quorum.state import QuorumState, latest
 from nomad_exporter.agents.judge.quorum.view import View
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds

@@ -10,15 +10,6 @@ from functools import cached_property
 from typing import NamedTuple
 
 from nomad_exporter.agents.gossip import expected_servers, without_old_names
-from nomad_exporter.agents.judge.quorum.count import (
-    Evidence,
-    EvidenceSource,
-    VoterCount,
-    basis,
-    count_voters,
-    is_proven_healthy,
-    is_unhealthy,
-)
 from nomad_exporter.agents.judge.quorum.evidence import (
     MISSING_EVIDENCE,
     OUT_OF_REACH,
@@ -26,12 +17,22 @@ from nomad_exporter.agents.judge.quorum.evidence import (
     collect_evidence,
     find_doubt,
     find_lost,
+    find_unreachable,
+    has_witness_since,
+    is_leader_blocked,
 )
 from nomad_exporter.agents.judge.quorum.group import (
     MAX_CONFIGURATIONS,
+    Evidence,
+    EvidenceSource,
     RaftGroup,
+    VoterCount,
     authoritative_view,
+    basis,
+    count_voters,
     credible_views,
+    is_proven_healthy,
+    is_unhealthy,
     other_views,
 )
 from nomad_exporter.agents.judge.quorum.lookup import (
@@ -41,7 +42,6 @@ from nomad_exporter.agents.judge.quorum.lookup import (
     find_elected_leader,
     find_leader,
 )
-from nomad_exporter.agents.judge.quorum.reach import find_unreachable, has_witness_since, is_leader_blocked
 from nomad_exporter.agents.judge.quorum.view import UnseenServer, View
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.base.clock import Instant
@@ -63,7 +63,7 @@ class _Span(NamedTuple):
 class VoterHealth(StrEnum):
     """The health of a voter in metrics and reports: proven healthy, lost, or neither.
 
-    These words differ from ``count.py``. A voter that is reported unhealthy but is not lost is ``UNKNOWN`` here.
+    These words differ from ``group.py``. A voter that is reported unhealthy but is not lost is ``UNKNOWN`` here.
     """
 
     HEALTHY = "healthy"

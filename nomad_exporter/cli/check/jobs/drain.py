@@ -11,11 +11,10 @@ from typing import NamedTuple
 from nomad_exporter.agents.poller import PollTransport
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import list_known
-from nomad_exporter.cli.check.jobs.finder import RegionFinder
 from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.reads import OpenFurther, job_options
 from nomad_exporter.cli.check.jobs.regions import RegionAccess
-from nomad_exporter.cli.check.jobs.run import JUDGING_SHARE, explain_obstacle
+from nomad_exporter.cli.check.jobs.run import JUDGING_SHARE, RegionFinder, explain_obstacle
 from nomad_exporter.drain.read.layout import read_layout
 from nomad_exporter.drain.report import (
     DrainReport,

@@ -13,8 +13,8 @@ from dataclasses import dataclass, replace
 from nomad_exporter.agents.judge.verdict import in_brackets
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import format_list
-from nomad_exporter.cli.check.clusters import group_by_cluster, guess_region
 from nomad_exporter.cli.check.failures import NO_TIME_REMEDY, is_lack_of_time
+from nomad_exporter.cli.check.reports import group_by_cluster, guess_region
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Agent, RegionKey

@@ -14,12 +14,11 @@ from nomad_exporter.base import clock
 from nomad_exporter.cli.check.budget import polling_seconds
 from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.client_health import ClientPoller
-from nomad_exporter.cli.check.jobs.finder import RegionFinder
 from nomad_exporter.cli.check.jobs.proofs import Prover
-from nomad_exporter.cli.check.jobs.run import JobsCheck
+from nomad_exporter.cli.check.jobs.run import JobsCheck, RegionFinder
 from nomad_exporter.cli.check.output import Output
+from nomad_exporter.cli.check.run import ask
 from nomad_exporter.cli.check.selection import Selection
-from nomad_exporter.cli.check.wait import ask
 from nomad_exporter.cli.errors import print_line
 from nomad_exporter.config.model import Config
 from nomad_exporter.jobs.report.output import format_jobs_json, format_jobs_lines

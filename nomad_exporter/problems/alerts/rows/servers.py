@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from nomad_exporter.agents.judge.quorum.remedies import absent_voters
+from nomad_exporter.agents.judge.quorum.texts import absent_voters
 from nomad_exporter.agents.judge.reasons import REASONS_OF_OUTSIDERS, VerdictReason
 from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.jobs.causes import FaultyPart

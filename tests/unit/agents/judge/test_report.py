@@ -5,9 +5,14 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.agents.judge.cluster import cluster_states
-from nomad_exporter.agents.judge.details import source_ages, verdict_details
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
-from nomad_exporter.agents.judge.report import build_report, clusters_with_quorum, summarize
+from nomad_exporter.agents.judge.report import (
+    build_report,
+    clusters_with_quorum,
+    source_ages,
+    summarize,
+    verdict_details,
+)
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason

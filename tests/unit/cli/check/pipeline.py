@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from nomad_exporter.cli.check.jobs.deployment import DeploymentCheck
-from nomad_exporter.cli.check.wait import wait
+from nomad_exporter.cli.check.run import wait
 from nomad_exporter.config.jobs import ChecksConfig
 from nomad_exporter.jobs.report.selection import select_jobs
 from nomad_sim.api.routes import NomadApi

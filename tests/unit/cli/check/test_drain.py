@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.cli.check.jobs.drain import DrainCheck
-from nomad_exporter.cli.check.jobs.finder import RegionFinder
+from nomad_exporter.cli.check.jobs.run import RegionFinder
 from nomad_exporter.cli.check.selection import Selection
 from nomad_exporter.drain.read.layout import BUSY_JOBS_LIMIT
 from nomad_exporter.nomad.reply import Reply

@@ -12,9 +12,9 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 
 from nomad_exporter.cli.check.jobs.drain import DrainCheck
-from nomad_exporter.cli.check.jobs.finder import RegionFinder
+from nomad_exporter.cli.check.jobs.run import RegionFinder
+from nomad_exporter.cli.check.run import UNKNOWN_SECONDS
 from nomad_exporter.cli.check.selection import Selection
-from nomad_exporter.cli.check.wait import UNKNOWN_SECONDS
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Credentials, Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason

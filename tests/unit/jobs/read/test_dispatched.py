@@ -2,7 +2,7 @@
 
 import pytest
 
-from nomad_exporter.jobs.read.endpoints.dispatched import RUNS_LIMIT
+from nomad_exporter.jobs.read.run_lists import RUNS_LIMIT
 from tests.support.job_server import START
 
 

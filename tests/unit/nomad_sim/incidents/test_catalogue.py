@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question, VerdictReason
-from nomad_exporter.agents.metrics.transitions import TRANSITIONS
+from nomad_exporter.agents.metrics.polls import TRANSITIONS
 from nomad_sim.faults import CLUSTER_FAULTS, FAULTS
 from nomad_sim.incidents import catalogue
 from nomad_sim.incidents.catalogue import INCIDENTS

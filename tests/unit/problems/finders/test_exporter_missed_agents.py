@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.agents.judge.quorum.remedies import MONITOR_WHOLE_CLUSTER
+from nomad_exporter.agents.judge.quorum.texts import MONITOR_WHOLE_CLUSTER
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.problems.kinds import Kind

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from nomad_exporter.cli import entry
-from nomad_exporter.discovery import retention
+from nomad_exporter.discovery import roster
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.sources import SELF, Reply
 from tests.support import discovery
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 @pytest.fixture(autouse=True)
 def short_retention(monkeypatch):
     """Let discovery stop polling a dead client after two rounds."""
-    monkeypatch.setattr(retention, "LOST_SECONDS", 2 * INTERVAL)
+    monkeypatch.setattr(roster, "LOST_SECONDS", 2 * INTERVAL)
 
 
 @pytest.fixture

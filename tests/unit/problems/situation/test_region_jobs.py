@@ -9,7 +9,7 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
 from nomad_exporter.jobs.judge.region import SWITCHED_OFF
 from nomad_exporter.jobs.read.model import Jobs, Obstacle
-from nomad_exporter.jobs.read.obstacles import OBSTACLES
+from nomad_exporter.jobs.read.session import OBSTACLES
 from nomad_exporter.jobs.sources import JOBS
 from nomad_exporter.nomad.agent import Address, Agent, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.agents.judge.quorum.count import EvidenceSource
 from nomad_exporter.agents.judge.quorum.evidence import MISSING_EVIDENCE, NO_RESPONSE_YET, Loss
+from nomad_exporter.agents.judge.quorum.group import EvidenceSource
 from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot

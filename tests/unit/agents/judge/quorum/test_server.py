@@ -9,10 +9,9 @@ import pytest
 from msgspec import structs
 
 from nomad_exporter.agents.judge.quorum.agent import CORRECT_ROLE
-from nomad_exporter.agents.judge.quorum.count import EvidenceSource
-from nomad_exporter.agents.judge.quorum.messages import ONLY_THE_QUORUM, UNSEEN_LINKS
-from nomad_exporter.agents.judge.quorum.remedies import LIST_EVERY_SERVER
+from nomad_exporter.agents.judge.quorum.group import EvidenceSource
 from nomad_exporter.agents.judge.quorum.state import QuorumState
+from nomad_exporter.agents.judge.quorum.texts import LIST_EVERY_SERVER, ONLY_THE_QUORUM, UNSEEN_LINKS
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.replication import REPLICATION_SECONDS

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.agents.judge.quorum.remedies import REPAIR_EACH_SERVER
+from nomad_exporter.agents.judge.quorum.texts import REPAIR_EACH_SERVER
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import MEMBERS, SELF

@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
-from nomad_exporter.agents.judge.quorum.messages import describe_visible_voters, describe_voters
 from nomad_exporter.agents.judge.quorum.state import QuorumState
+from nomad_exporter.agents.judge.quorum.texts import describe_visible_voters, describe_voters
 from tests.support.fleets import gossip, judge_fleet, polled_server, raft, self_answer
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.agents.judge.all_agents import JudgedAgent
-from nomad_exporter.agents.judge.details import source_ages, verdict_age, verdict_details
 from nomad_exporter.agents.judge.reasons import Question
+from nomad_exporter.agents.judge.report import source_ages, verdict_age, verdict_details
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.models import Check, Role

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nomad_exporter.agents.judge.quorum.count import (
+from nomad_exporter.agents.judge.quorum.group import (
     Evidence,
     EvidenceSource,
     VoterCount,

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.config.load import load_config
+from nomad_exporter.config.load import load_config, with_workload_identity
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.config.settings import SETTINGS, TASK_ADDRESS
-from nomad_exporter.config.task import with_workload_identity
 from nomad_exporter.nomad.agent import Address, Agent
 from tests.support.permissions import denied
 from tests.support.settings import DEFAULTS

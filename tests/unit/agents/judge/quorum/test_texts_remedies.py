@@ -6,9 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.agents.judge.quorum.count import VoterCount
 from nomad_exporter.agents.judge.quorum.evidence import Loss
-from nomad_exporter.agents.judge.quorum.remedies import (
+from nomad_exporter.agents.judge.quorum.group import VoterCount
+from nomad_exporter.agents.judge.quorum.state import QuorumState
+from nomad_exporter.agents.judge.quorum.texts import (
     ACCEPT_THE_OUTAGE,
     LIST_EVERY_SERVER,
     lost_quorum_remedy,
@@ -16,7 +17,6 @@ from nomad_exporter.agents.judge.quorum.remedies import (
     shortage_remedy,
     unreachable_remedy,
 )
-from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.agents.judge.ready import COMPARE_WITH_LEADER
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Snapshot

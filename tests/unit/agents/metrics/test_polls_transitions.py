@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.agents.history import History, Transition, TransitionKey, initial_counts
-from nomad_exporter.agents.metrics.transitions import CHANGES, TRANSITIONS
+from nomad_exporter.agents.metrics.polls import CHANGES, TRANSITIONS
 from nomad_exporter.nomad.models import Members, Role
 from tests.support.answers import HEALTHY, START, health, self_answer
 from tests.support.rendering import render_lines

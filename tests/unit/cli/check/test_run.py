@@ -7,7 +7,7 @@ import pytest
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cli.check.reports import check
 from nomad_exporter.cli.check.result import CommandResult
-from nomad_exporter.cli.check.wait import wait
+from nomad_exporter.cli.check.run import wait
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.output.reports.report import CheckState
 from tests.support.answers import REFUSED, FakeClock, health

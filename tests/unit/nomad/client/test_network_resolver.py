@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.nomad.client import resolver as module
-from nomad_exporter.nomad.client.resolver import Resolver
+from nomad_exporter.nomad.client import network as module
+from nomad_exporter.nomad.client.network import Resolver
 from tests.support.waiting import PATIENCE, eventually
 
 ADDRESS = (socket.AF_INET, ("127.0.0.1", 4646))

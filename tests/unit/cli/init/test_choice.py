@@ -14,7 +14,7 @@ import trustme
 import yaml
 
 from nomad_exporter.cli.errors import ERRORS
-from nomad_exporter.cli.init.saved import to_flags
+from nomad_exporter.cli.init.choice import to_flags
 from nomad_exporter.cli.init.saved_file import KEYS, Saved, format_saved, read_saved
 from nomad_exporter.config.errors import DocumentError
 from nomad_exporter.config.settings import SETTINGS
