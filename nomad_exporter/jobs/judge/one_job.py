@@ -9,7 +9,7 @@ from nomad_exporter.jobs.judge.services import judge_service
 from nomad_exporter.jobs.judge.verdict import LASTING_KINDS, Diagnosis, JobVerdict, build_verdict
 from nomad_exporter.jobs.read.check_results import NO_CHECKS, JobChecks
 from nomad_exporter.jobs.read.model import Job, JobKind, SilentAllocations
-from nomad_exporter.jobs.read.recovery import without_recovered
+from nomad_exporter.jobs.read.recovery import with_recoveries
 from nomad_exporter.jobs.read.silent_nodes import without_allocations
 from nomad_exporter.jobs.states import JobState
 
@@ -26,7 +26,7 @@ def judge_job(job: Job, now: float, checks: JobChecks = NO_CHECKS) -> JobVerdict
         return build_verdict(job, Diagnosis(JobState.STOPPED), "stopped")
     if job.is_scaled_to_zero:
         return build_verdict(job, Diagnosis(JobState.SCALED_TO_ZERO), "scaled to 0")
-    job = without_recovered(job, checks)
+    job = with_recoveries(job, checks)
     verdict = with_checks(_judge_by_kind(job, now), job, checks)
     verdict = with_silent_clients(verdict, job, now)
     return verdict if job.is_read else in_doubt(job, verdict)

@@ -8,7 +8,7 @@ from nomad_exporter.jobs.read.check_results import JobChecks
 from nomad_exporter.jobs.read.model import Job
 
 
-def without_recovered(job: Job, checks: JobChecks) -> Job:
+def with_recoveries(job: Job, checks: JobChecks) -> Job:
     """Return a job in which the allocations that have recovered are not unhealthy, and do not fail its deployment."""
     if not any(group.unhealthy for group in job.groups):
         return job
