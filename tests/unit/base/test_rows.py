@@ -17,3 +17,11 @@ def test_name_without_a_row_is_refused():
 
         class Colour(RowEnum):
             RED = "red"
+
+
+def test_copied_row_that_keeps_its_label_is_refused():
+    with pytest.raises(ValueError, match="GREEN"):
+
+        class Colour(RowEnum):
+            RED = "red", (255, 0, 0)
+            GREEN = "red", (0, 255, 0)
