@@ -76,6 +76,8 @@ class StateRow:
     """The advice of the remedy, as ``JobRemedy.advice`` describes it. ``{retry}`` stands for a ``Retry``."""
     sequel: str = ""
     """What follows the advice about a known cause, which then takes the place of ``advice``."""
+    if_only_late: str = ""
+    """Replaces ``advice`` if the deployment has only missed its deadline, so that nothing blames the version."""
     action: str = ""
     """The command of Nomad that carries out the advice. Without it, the remedy's command shows more about the cause."""
     of_runs: str = ""
@@ -90,6 +92,8 @@ class StateRow:
     """Whether the job does not run because somebody has decided so."""
     if_critical: str | None = None
     """What is wrong if a job that must run is idle in this way. Empty if that is no mistake."""
+    is_plain_shortage: bool = False
+    """Whether the state only says that allocations are missing, and not why they are not replaced."""
     is_normal_work: bool = False
     """Whether jobs pass through this state when they are started, deployed, scaled or moved."""
 
@@ -116,6 +120,11 @@ SYSTEM_JOB_SEQUEL = f"After the repair, {Retry.EVALUATE} Nomad does not reschedu
 _ENDED_ADVICE = (
     "Find out why the allocations ended. Nomad may be waiting before it replaces them, or may have given up. "
     f"{RETRY_SEQUEL}"
+)
+
+_ONLY_LATE = (
+    "The deadline has passed, but no new allocation was found unhealthy. That happens if the servers are down, or if "
+    "no client has room."
 )
 
 _OK = (Condition.OK,)
@@ -170,6 +179,7 @@ class JobState(RowEnum):
         "failed, and Nomad has reverted the job.",
         advice="Find out why the allocations of the failed version did not become healthy before you submit it again.",
         sequel="Fix the failed version before you submit it again.",
+        if_only_late=f"{_ONLY_LATE} Repair that cause first, and then submit the same version again.",
         wait=SECOND_READ,
         concern=Concern.JOB_ROLLED_BACK,
         status=JobStatus.ROLLED_BACK,
@@ -296,6 +306,7 @@ class JobState(RowEnum):
         advice=_ENDED_ADVICE,
         wait=REPLACEMENT,
         concern=None,
+        is_plain_shortage=True,
     )
     STARTING = "starting", StateRow(
         conditions=(Condition.STARTING,),
@@ -312,6 +323,7 @@ class JobState(RowEnum):
         advice=_ENDED_ADVICE,
         wait=REPAIR,
         concern=None,
+        is_plain_shortage=True,
     )
     # If the start takes too long, the state becomes NOT_STARTING.
     REPLACING = "replacing", StateRow(
@@ -367,6 +379,7 @@ class JobState(RowEnum):
         advice="Nomad does not continue the deployment. Submit a fixed version, or revert the job to a stable version. "
         f"After a repair outside the job, {Retry.REDEPLOY}",
         sequel=f"Then submit a fixed version, revert the job, or {Retry.REDEPLOY}",
+        if_only_late=f"{_ONLY_LATE} Repair that cause first. If the problem remains, {Retry.REDEPLOY}",
         wait=SECOND_READ,
         concern=Concern.DEPLOYMENT_FAILING,
     )

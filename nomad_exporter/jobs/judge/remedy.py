@@ -30,8 +30,6 @@ _GENTLER_RETRIES: Mapping[tuple[str, JobState], Retry] = {
 
 _REPEATING_WORK = (Retry.RESUBMIT, Retry.LAUNCH, Retry.LAUNCH_DISPATCHED, Retry.DISPATCH)
 
-_SHORT_OF_ALLOCATIONS = (JobState.NOT_RUNNING, JobState.PARTLY_RUNNING)
-
 _COLLECTED = "Nomad has removed the allocation, so launch another run to get new events and logs."
 
 _AFTER_DRAIN = "You can also make the allocation's previous client ready and eligible again."
@@ -151,7 +149,7 @@ def _sequel(state: JobState, trouble: Trouble, retry: Retry) -> str:
     if state is JobState.CRASH_LOOPING and (retry_advice(trouble.error) or trouble.error in CLIENT_ERRORS):
         return after_outage
     has_failed = trouble.last_failure > 0 and trouble.phase in (Phase.AWAITING_REPLACEMENT, Phase.GONE)
-    if state in _SHORT_OF_ALLOCATIONS and has_failed:
+    if state.row.is_plain_shortage and has_failed:
         return after_outage or RETRY_SEQUEL
     return state.row.sequel or after_outage
 

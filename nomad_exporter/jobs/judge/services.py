@@ -45,7 +45,7 @@ from nomad_exporter.jobs.judge.troubles import (
 from nomad_exporter.jobs.judge.verdict import Diagnosis, JobVerdict, build_verdict
 from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Job, JobKind
 from nomad_exporter.jobs.read.troubles import Phase, Trouble
-from nomad_exporter.jobs.states import SYSTEM_JOB_SEQUEL, JobState, Retry
+from nomad_exporter.jobs.states import SYSTEM_JOB_SEQUEL, JobState
 
 _HARMLESS_DEPLOYMENTS: Mapping[DeploymentStatus, JobState] = {
     DeploymentStatus.RUNNING: JobState.DEPLOYING,
@@ -76,16 +76,6 @@ _STUCK_UPDATE_ADVICE = (
     "No deployment watches this update. If the new version is broken, revert the job. Then have the job evaluated "
     "(nomad job eval JOB), and repeat that until no client has an older version."
 )
-
-_ONLY_LATE = (
-    "The deadline has passed, but no new allocation was found unhealthy. That happens if the servers are down, or if "
-    "no client has room."
-)
-
-_ONLY_LATE_ADVICE: Mapping[JobState, str] = {
-    JobState.DEPLOYMENT_FAILED: f"{_ONLY_LATE} Repair that cause first. If the problem remains, {Retry.REDEPLOY}",
-    JobState.ROLLED_BACK: f"{_ONLY_LATE} Repair that cause first, and then submit the same version again.",
-}
 
 _PROMOTION_ADVICE = "The canaries run, and can take the place of the missing allocations. Check and promote them."
 
@@ -191,7 +181,7 @@ def _without_blame(deployment: Deployment | None, diagnosis: Diagnosis) -> Diagn
     """Return the diagnosis, with other advice if nothing shows a fault in the version whose deployment has failed."""
     if deployment is None or not deployment.is_only_late or diagnosis.trouble:
         return diagnosis
-    return diagnosis._replace(advice=_ONLY_LATE_ADVICE.get(diagnosis.state, diagnosis.advice))
+    return diagnosis._replace(advice=diagnosis.state.row.if_only_late or diagnosis.advice)
 
 
 def _not_starting(inputs: _RuleInputs) -> Diagnosis | None:

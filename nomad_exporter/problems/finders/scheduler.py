@@ -109,7 +109,7 @@ def _only_lacks_allocations(judged: JudgedJob) -> bool:
         return verdict.cause is Cause.UNKNOWN
     if verdict.state is JobState.RUN_HANGS:
         return not any(group.running or group.starting for group in judged.job.groups)
-    return verdict.state in (JobState.NOT_RUNNING, JobState.PARTLY_RUNNING)
+    return verdict.state.row.is_plain_shortage
 
 
 def _has_failed_once(backlog: Backlog) -> bool:
