@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import operator
-import shlex
 import threading
 from collections.abc import Callable
 from functools import partial
@@ -15,6 +14,7 @@ from nomad_exporter.agents.poller import Poller, PollReport
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.store import Render, Store
 from nomad_exporter.app.fleet import Fleet, find_rests, poll_name, usual_interval
+from nomad_exporter.app.listeners import curl_command
 from nomad_exporter.app.nodes import wire_nodes
 from nomad_exporter.app.runtime import SYSTEM_RUNTIME, Runtime
 from nomad_exporter.app.warnings import (
@@ -34,14 +34,13 @@ from nomad_exporter.discovery.discoverer import poll_name as discovery_poll_name
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.drain.room.model import PAUSE_SECONDS
-from nomad_exporter.http_server.listen import Listen
 from nomad_exporter.http_server.server import CallSoon
 from nomad_exporter.http_server.systemd import ALIVE, READY, STOPPING, Notify, reloading
 from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.jobs.sources import JOBS
 from nomad_exporter.nodes.pace import Pacer
 from nomad_exporter.nodes.sources import NODES
-from nomad_exporter.nomad.agent import Agent, RegionKey, Secret, join_host_port
+from nomad_exporter.nomad.agent import Agent, RegionKey, Secret
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
@@ -76,8 +75,6 @@ LoadConfig = Callable[[], Config]
 """Loads the configuration again. Raises ConfigError or DocumentError."""
 
 _log = logs.get_logger(__name__)
-
-_WILDCARDS = ("", "0.0.0.0", "::")  # noqa: S104  # Nothing listens here.
 
 
 class Exporter:
@@ -467,17 +464,3 @@ def _agent_renderer(config: Config) -> Render[Rendered]:
 
 def _agent_sources(config: Config) -> tuple[AgentSource[Any], ...]:
     return enabled_sources(autopilot=config.thresholds.autopilot)
-
-
-def curl_command(address: Listen, path: str, *, has_tls: bool) -> str:
-    """Return a command for a shell that gets a ``path``, including any route prefix, from a listening ``address``."""
-    words = ["curl", "-s"]
-    host = join_host_port("localhost" if address.host in _WILDCARDS else address.host, address.port)
-    if address.path:
-        host = "localhost"
-        is_abstract = address.path.startswith("@")
-        words += ["--abstract-unix-socket", address.path[1:]] if is_abstract else ["--unix-socket", address.path]
-    if has_tls:
-        # The request stays on the machine, and the certificate rarely names that address.
-        return shlex.join([*words, "--insecure", f"https://{host}{path}"])
-    return shlex.join([*words, host + path])

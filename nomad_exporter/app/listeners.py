@@ -1,4 +1,4 @@
-"""The listeners of the web server.
+"""The listeners of the web server, and the command with which an operator reaches them.
 
 The main listener serves all paths, with the TLS and the passwords of the web configuration. The optional probe listener
 has addresses of its own, and serves only the probes, to everyone.
@@ -6,6 +6,7 @@ has addresses of its own, and serves only the probes, to everyone.
 
 from __future__ import annotations
 
+import shlex
 import socket
 import time
 from collections.abc import Callable, Sequence
@@ -19,6 +20,7 @@ from nomad_exporter.http_server.guard import Guard
 from nomad_exporter.http_server.listen import CannotListen, Listen, address_of, inherited, listen
 from nomad_exporter.http_server.protocol import ConnectionLimits
 from nomad_exporter.http_server.server import Listener
+from nomad_exporter.nomad.agent import join_host_port
 from nomad_exporter.web.app_state import AppState
 from nomad_exporter.web.middleware import with_limit, with_metrics, with_prefix, without_details
 from nomad_exporter.web.responder import responder
@@ -29,6 +31,8 @@ PROBE_SHARE = 1 / 3
 
 GetSite = Callable[[], AppState]
 """Returns the current app state. A reload or a round of discovery replaces the app state."""
+
+_WILDCARDS = ("", "0.0.0.0", "::")  # noqa: S104  # Nothing listens here.
 
 
 def check_telemetry_path(config: ServerConfig) -> None:
@@ -113,3 +117,17 @@ def _sockets_from_systemd() -> list[socket.socket]:
 def format_address(listening: socket.socket) -> str:
     """Return the address of a socket as text. If port 0 was configured, it has the port that the system chose."""
     return str(address_of(listening))
+
+
+def curl_command(address: Listen, path: str, *, has_tls: bool) -> str:
+    """Return a command for a shell that gets a ``path``, including any route prefix, from a listening ``address``."""
+    words = ["curl", "-s"]
+    host = join_host_port("localhost" if address.host in _WILDCARDS else address.host, address.port)
+    if address.path:
+        host = "localhost"
+        is_abstract = address.path.startswith("@")
+        words += ["--abstract-unix-socket", address.path[1:]] if is_abstract else ["--unix-socket", address.path]
+    if has_tls:
+        # The request stays on the machine, and the certificate rarely names that address.
+        return shlex.join([*words, "--insecure", f"https://{host}{path}"])
+    return shlex.join([*words, host + path])

@@ -17,13 +17,7 @@ from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from nomad_exporter.discovery.discovered_agent import LONG_AGO, DiscoveredAgent, Roster, find_previous, roster_key
-from nomad_exporter.discovery.inventory import (
-    Clients,
-    Inventory,
-    Servers,
-    client_registration,
-    server_registration,
-)
+from nomad_exporter.discovery.inventory import Clients, Inventory, Servers, client_registration, server_registration
 from nomad_exporter.discovery.presence import Presence
 from nomad_exporter.discovery.seeds import SeedInfo
 from nomad_exporter.nodes.read.model import possible_names

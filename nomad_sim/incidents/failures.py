@@ -22,15 +22,7 @@ from nomad_sim.incidents.expectations import (
     voters,
     would_lose_quorum,
 )
-from nomad_sim.incidents.scenario import (
-    FOLLOWERS,
-    SERVERS,
-    Action,
-    Expectation,
-    Incident,
-    Role,
-    Step,
-)
+from nomad_sim.incidents.scenario import FOLLOWERS, SERVERS, Action, Expectation, Incident, Role, Step
 
 _NEW_LEADER = (
     equals("nomad_agent_leader_known"),

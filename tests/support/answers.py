@@ -10,13 +10,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import (
-    AgentSelf,
-    Check,
-    Health,
-    HealthAnswer,
-    Role,
-)
+from nomad_exporter.nomad.models import AgentSelf, Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import SELF, Reply
 from tests.support.recordings import situation
 

@@ -19,12 +19,7 @@ from nomad_exporter.discovery.round import DiscoveryError, RoundContext
 from nomad_exporter.nodes.judge.all_nodes import judge_nodes
 from nomad_exporter.nodes.judge.conditions import GONE, MISSING, NodeCondition
 from nomad_exporter.nodes.judge.ephemeral import EphemeralNodes
-from nomad_exporter.nodes.judge.texts import (
-    describe_driver,
-    describe_node,
-    driver_remedy,
-    node_remedy,
-)
+from nomad_exporter.nodes.judge.texts import describe_driver, describe_node, driver_remedy, node_remedy
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nodes.read.history import HistorySearch, plan_search
 from nomad_exporter.nodes.read.history_source import continue_search

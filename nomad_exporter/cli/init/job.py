@@ -10,18 +10,16 @@ import os
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from urllib.parse import quote_plus
 
 from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.prometheus import may_have_tls
-from nomad_exporter.cli.init.survey import Cluster
+from nomad_exporter.cli.init.survey import Cluster, suggest_token_files, would_need_allow
 from nomad_exporter.config.file import File
 from nomad_exporter.config.parsers import AgentUrl
 from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.config.settings import SETTINGS, Settings
 from nomad_exporter.discovery.seeds import DEFAULT_REGION
-from nomad_exporter.discovery.trust import Seed, certificate_name, needs_allow, required_server_name
-from nomad_exporter.nomad.agent import Credentials
+from nomad_exporter.discovery.trust import Seed, certificate_name, required_server_name
 from nomad_exporter.nomad.models import Role
 
 NAME = "nomad-exporter-central"
@@ -38,12 +36,6 @@ _UNSUPPORTED = ("agent_name", "ca_path", "consul_ca_path", "probe_listen", "syst
 
 _NOT_COPIED = ("discover", "external_url", "socket_mode")
 """The settings that the job expresses in another way, or has no use for."""
-
-SUGGESTED_TOKEN_FILE = Path("nomad-token")
-"""Where the token goes if flags or variables configure the cluster, and name no token file."""
-
-SUGGESTED_JOBS_TOKEN_FILE = Path("nomad-jobs-token")
-"""Where the jobs token goes in the same case."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,28 +158,3 @@ def _seed_settings(seed: Seed) -> dict[str, object]:
     if required_server_name(seed, Role.CLIENT, DEFAULT_REGION) == usual_name:
         settings["server_name"] = Expression(certificate_name(Role.CLIENT, '{{ env "NOMAD_REGION" }}'))
     return settings
-
-
-def suggest_token_files(cluster: Cluster, *, is_listed_in_file: bool) -> dict[str, Path]:
-    """Return a file for each token that the cluster may need and has no file for, by its key in the configuration."""
-    if not cluster.may_have_acls:
-        return {}
-    credentials = [agent.credentials for agent in cluster.agents]
-    suggested = {}
-    if not all(each.token_file for each in credentials):
-        suggested["token_file"] = SUGGESTED_TOKEN_FILE
-    if cluster.are_jobs_read and not any(each.jobs_token_file for each in credentials):
-        suggested["jobs_token_file"] = SUGGESTED_JOBS_TOKEN_FILE
-    if not is_listed_in_file:
-        return suggested
-    # Each cluster gets files of its own. They are absolute, because the configuration may be in another directory.
-    return {key: Path.cwd() / f"{file}-{quote_plus(cluster.name)}" for key, file in suggested.items()}
-
-
-def would_need_allow(cluster: Cluster) -> bool:
-    """Return whether a seed names no network, although it needs one as soon as it has a token."""
-    for seed in cluster.seeds:
-        agent = replace(seed.agent, credentials=Credentials(token_file=SUGGESTED_TOKEN_FILE))
-        if not seed.allow and needs_allow(replace(seed, agent=agent), agent.address):
-            return True
-    return False

@@ -12,8 +12,8 @@ from pathlib import Path
 
 from nomad_exporter.cli.init import files
 from nomad_exporter.cli.init.endpoint import ADDRESS_FLAG, Endpoint
-from nomad_exporter.cli.init.job import VARIABLE, ExporterJob, NoJob, suggest_token_files, would_need_allow
-from nomad_exporter.cli.init.survey import Cluster
+from nomad_exporter.cli.init.job import VARIABLE, ExporterJob, NoJob
+from nomad_exporter.cli.init.survey import Cluster, suggest_token_files, would_need_allow
 from nomad_exporter.cli.init.writing import FileOutcome
 from nomad_exporter.config.settings import SETTINGS
 

@@ -1,4 +1,7 @@
-"""What Nomad tells without a token: the regions of each cluster, and whether the cluster has ACLs."""
+"""What Nomad tells without a token: the regions of each cluster, and whether the cluster has ACLs.
+
+A cluster with ACLs needs more than the user may have set: files for its tokens, and an allowed network.
+"""
 
 from __future__ import annotations
 
@@ -8,14 +11,16 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass, replace
 from functools import partial
+from pathlib import Path
+from urllib.parse import quote_plus
 
 from nomad_exporter.base.clock import now
 from nomad_exporter.config.model import Config
 from nomad_exporter.discovery.cluster import by_cluster
 from nomad_exporter.discovery.round import DiscoveryError, RoundContext
 from nomad_exporter.discovery.seeds import ask_first_that_fits, tls_attempts
-from nomad_exporter.discovery.trust import Seed, required_server_name
-from nomad_exporter.nomad.agent import Agent, Tls
+from nomad_exporter.discovery.trust import Seed, needs_allow, required_server_name
+from nomad_exporter.nomad.agent import Agent, Credentials, Tls
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
@@ -27,6 +32,12 @@ MAX_THREADS = 32
 
 TIMEOUTS = 3
 """How long the whole survey may take, as a multiple of ``--poll.timeout``."""
+
+SUGGESTED_TOKEN_FILE = Path("nomad-token")
+"""Where the token goes if flags or variables configure the cluster, and name no token file."""
+
+SUGGESTED_JOBS_TOKEN_FILE = Path("nomad-jobs-token")
+"""Where the jobs token goes in the same case."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -147,4 +158,29 @@ def _lacks_required_name(agent: Agent, regions: Sequence[str], context: RoundCon
         ask_first_that_fits(attempts, REGIONS, context)
     except DiscoveryError as error:
         return error.failure.reason is FailureReason.TLS
+    return False
+
+
+def suggest_token_files(cluster: Cluster, *, is_listed_in_file: bool) -> dict[str, Path]:
+    """Return a file for each token that the cluster may need and has no file for, by its key in the configuration."""
+    if not cluster.may_have_acls:
+        return {}
+    credentials = [agent.credentials for agent in cluster.agents]
+    suggested = {}
+    if not all(each.token_file for each in credentials):
+        suggested["token_file"] = SUGGESTED_TOKEN_FILE
+    if cluster.are_jobs_read and not any(each.jobs_token_file for each in credentials):
+        suggested["jobs_token_file"] = SUGGESTED_JOBS_TOKEN_FILE
+    if not is_listed_in_file:
+        return suggested
+    # Each cluster gets files of its own. They are absolute, because the configuration may be in another directory.
+    return {key: Path.cwd() / f"{file}-{quote_plus(cluster.name)}" for key, file in suggested.items()}
+
+
+def would_need_allow(cluster: Cluster) -> bool:
+    """Return whether a seed names no network, although it needs one as soon as it has a token."""
+    for seed in cluster.seeds:
+        agent = replace(seed.agent, credentials=Credentials(token_file=SUGGESTED_TOKEN_FILE))
+        if not seed.allow and needs_allow(replace(seed, agent=agent), agent.address):
+            return True
     return False

@@ -23,13 +23,7 @@ from nomad_exporter.drain.judge.rooms import (
 )
 from nomad_exporter.drain.read.allocations import role_of_task
 from nomad_exporter.drain.read.specifications import GroupDemand, JobDemand, TaskDemand, Volume
-from nomad_exporter.jobs.read.constraints import (
-    DISTINCT_HOSTS,
-    DISTINCT_PROPERTY,
-    is_in_datacenters,
-    is_in_pool,
-    meets,
-)
+from nomad_exporter.jobs.read.constraints import DISTINCT_HOSTS, DISTINCT_PROPERTY, is_in_datacenters, is_in_pool, meets
 from nomad_exporter.jobs.read.endpoints.node import Client
 from nomad_exporter.jobs.read.endpoints.task_groups import Constraint
 

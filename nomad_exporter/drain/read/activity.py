@@ -15,13 +15,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.json import Decoder
 
-from nomad_exporter.drain.read.allocations import (
-    BODY_LIMIT,
-    ENTRIES_LIMIT,
-    HAS_NOT_ENDED,
-    OfJob,
-    PlacedAllocation,
-)
+from nomad_exporter.drain.read.allocations import BODY_LIMIT, ENTRIES_LIMIT, HAS_NOT_ENDED, OfJob, PlacedAllocation
 from nomad_exporter.drain.read.deployments import DEPLOYMENTS, DeploymentEntry
 from nomad_exporter.jobs.read.endpoints.allocation_lists import read_filtered
 from nomad_exporter.jobs.read.endpoints.fields import Name, Nanoseconds, escape, to_seconds

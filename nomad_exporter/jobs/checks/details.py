@@ -17,12 +17,7 @@ from msgspec.json import Decoder
 from nomad_exporter.jobs.checks.allocations import AllocationList, CheckedAllocation
 from nomad_exporter.jobs.read.check_results import Provider
 from nomad_exporter.jobs.read.endpoints.fields import Name, Nanoseconds, escape, shown, to_seconds
-from nomad_exporter.jobs.read.endpoints.task_groups import (
-    CheckBlock,
-    GroupBlock,
-    Lifecycle,
-    ServiceBlock,
-)
+from nomad_exporter.jobs.read.endpoints.task_groups import CheckBlock, GroupBlock, Lifecycle, ServiceBlock
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.jobs.read.troubles import DEFAULT_HEALTHY_DEADLINE

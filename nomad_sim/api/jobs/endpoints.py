@@ -8,15 +8,7 @@ from dataclasses import dataclass, replace
 from functools import cache, partial
 from typing import Any
 
-from nomad_sim.api.acl import (
-    ALL_NAMESPACES,
-    LIST_JOBS,
-    READ_JOB,
-    READ_JOB_SCALING,
-    Acl,
-    check_namespace_token,
-    grants,
-)
+from nomad_sim.api.acl import ALL_NAMESPACES, LIST_JOBS, READ_JOB, READ_JOB_SCALING, Acl, check_namespace_token, grants
 from nomad_sim.api.filters import matches
 from nomad_sim.api.forwarding import NO_PATH_TO_NODE, RpcError, route_to, route_to_client
 from nomad_sim.api.http import ApiRequest, ApiResponse, Pending, error_response, json_response, parse_bool

@@ -18,15 +18,7 @@ from tests.support.real_tools import require_tool
 from tests.support.rendering import own_page
 from tools.catalogue import FAMILY_NAMES
 from tools.generate_rules import PARTS, generate
-from tools.rules import (
-    FILES,
-    RULES,
-    Rule,
-    load_alerts,
-    load_groups,
-    load_rules,
-    parse_groups,
-)
+from tools.rules import FILES, RULES, Rule, load_alerts, load_groups, load_rules, parse_groups
 
 ALL_RULES = load_rules()
 

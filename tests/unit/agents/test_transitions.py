@@ -13,13 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import structs
 
-from nomad_exporter.agents.events import (
-    MEMBER_KINDS,
-    AgentChange,
-    ChangedMember,
-    NewLeader,
-    poll_event,
-)
+from nomad_exporter.agents.events import MEMBER_KINDS, AgentChange, ChangedMember, NewLeader, poll_event
 from nomad_exporter.agents.history import Transition, TransitionKey
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply

@@ -13,14 +13,7 @@ from cryptography import x509
 from cryptography.x509.oid import NameOID
 
 from nomad_sim.asgi import Message, Receive, Send
-from nomad_sim.certificates import (
-    ROLES,
-    CertificateFiles,
-    Role,
-    expire_certificate,
-    make_certificates,
-    server_context,
-)
+from nomad_sim.certificates import ROLES, CertificateFiles, Role, expire_certificate, make_certificates, server_context
 from nomad_sim.setup import Setup, Tls
 from tests.support.sim_cluster import EventLoop, running_loop
 from tests.support.waiting import PATIENCE

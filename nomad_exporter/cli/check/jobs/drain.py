@@ -16,13 +16,7 @@ from nomad_exporter.cli.check.jobs.reads import OpenFurther, job_options
 from nomad_exporter.cli.check.jobs.regions import RegionAccess
 from nomad_exporter.cli.check.jobs.run import JUDGING_SHARE, RegionFinder, explain_obstacle
 from nomad_exporter.drain.read.layout import read_layout
-from nomad_exporter.drain.report import (
-    DrainReport,
-    clients_relied_on,
-    relies_on_clients,
-    report_drain,
-    with_doubt,
-)
+from nomad_exporter.drain.report import DrainReport, clients_relied_on, relies_on_clients, report_drain, with_doubt
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, failure_gap
 from nomad_exporter.jobs.read.model import Obstacle
 from nomad_exporter.jobs.read.session import JobSession

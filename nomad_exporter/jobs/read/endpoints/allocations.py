@@ -16,14 +16,7 @@ from msgspec.structs import replace
 from nomad_exporter.jobs.errors import CLIENT_ERRORS, TaskError
 from nomad_exporter.jobs.read.client_symptoms import ClientSymptom, Wait, newest_client_symptoms
 from nomad_exporter.jobs.read.endpoints.allocation_lists import AllocationEntry
-from nomad_exporter.jobs.read.endpoints.fields import (
-    Name,
-    escape,
-    filter_text,
-    job_path,
-    shown,
-    to_seconds,
-)
+from nomad_exporter.jobs.read.endpoints.fields import Name, escape, filter_text, job_path, shown, to_seconds
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.endpoints.task_errors import classify_error
 from nomad_exporter.jobs.read.endpoints.task_events import (

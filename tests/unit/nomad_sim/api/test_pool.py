@@ -21,14 +21,7 @@ from tests.support.clusters import (
     suffrage,
     time_until,
 )
-from tests.support.sim_requests import (
-    AGENT_READER,
-    MANAGER,
-    UNKNOWN_TOKEN,
-    api_with_acl,
-    body_of,
-    respond,
-)
+from tests.support.sim_requests import AGENT_READER, MANAGER, UNKNOWN_TOKEN, api_with_acl, body_of, respond
 
 JOIN, LEAVE = "PUT /v1/agent/join", "PUT /v1/agent/force-leave"
 

@@ -11,15 +11,7 @@ from nomad_sim.model import raft_loop
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.raft import FOLLOWER
 from nomad_sim.model.state_machine import QUEUE_SIZE
-from tests.support.clusters import (
-    calm_cluster,
-    followers,
-    leader,
-    leaders,
-    pass_time,
-    raft_of,
-    takes_writes,
-)
+from tests.support.clusters import calm_cluster, followers, leader, leaders, pass_time, raft_of, takes_writes
 
 pytestmark = pytest.mark.slow  # Minutes of simulated time.
 

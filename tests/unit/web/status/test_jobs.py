@@ -12,17 +12,7 @@ from nomad_exporter.jobs.read.model import Ending, Outcome
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from tests.support.html_pages import text_of
 from tests.support.pages import NOW, get, handle
-from tests.support.region_jobs import (
-    app_state_with,
-    batch,
-    deploying,
-    gap,
-    given_up,
-    periodic,
-    read,
-    service,
-    unread,
-)
+from tests.support.region_jobs import app_state_with, batch, deploying, gap, given_up, periodic, read, service, unread
 from tests.support.sentences import GIVEN_UP
 
 

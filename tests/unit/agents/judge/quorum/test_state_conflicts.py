@@ -10,17 +10,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.models import Member, Members, RaftServer, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from tests.support.answers import HEALTHY, agent, health
-from tests.support.fleets import (
-    DENIED,
-    after_poll,
-    leaderless,
-    member,
-    polled_server,
-    raft,
-    rpc,
-    self_answer,
-    view_of,
-)
+from tests.support.fleets import DENIED, after_poll, leaderless, member, polled_server, raft, rpc, self_answer, view_of
 from tests.unit.agents.judge.quorum.views import healthy_view
 
 

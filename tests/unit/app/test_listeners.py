@@ -2,7 +2,7 @@
 
 import pytest
 
-from nomad_exporter.app.exporter import curl_command
+from nomad_exporter.app.listeners import curl_command
 from nomad_exporter.http_server.listen import Listen
 from tests.simulation.faults import killed
 from tests.simulation.lasting import LISTED, S3, Site, observe
