@@ -1,4 +1,7 @@
-"""The process of the exporter: sets up the log, the limits and the listeners, and serves until a signal arrives."""
+"""The process of the exporter: sets up the log, the limits and the listeners, and serves until a signal arrives.
+
+It also tunes the interpreter so that no thread stops the others for long, and makes the C library give memory back.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Logging: one line per event on standard error, as logfmt or JSON.
+"""Logging: one line per event on standard error, as logfmt or JSON, with a rate limit for lines that repeat.
 
 Only the exporter's own code writes to the log. The messages of libraries and of unexpected exceptions are left out,
 because they can contain a token or a text from an agent.

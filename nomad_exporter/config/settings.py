@@ -66,7 +66,7 @@ class Setting:
     nomad: tuple[str, ...] = ()
     """The environment variables that Nomad itself defines for the setting, such as ``NOMAD_ADDR``."""
     consul: str = ""
-    """The environment variable that Consul itself defines for the setting. Only ``consul_variables`` parses it."""
+    """The environment variable that Consul itself defines for the setting. Only ``variables.py`` parses it."""
     is_secret: bool = False
     """Whether the value is a secret, which only a variable of Nomad or Consul or the configuration file can set.
 

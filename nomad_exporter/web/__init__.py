@@ -1,4 +1,4 @@
 """The HTTP paths. Start with ``routes.py``, which lists every path and its handler.
 
-A handler makes its response from the request, the current instant and a ``AppState``, which holds the exporter's data.
+A handler makes its response from the request, the current instant and the ``AppState``, which holds all data.
 """

@@ -1,5 +1,5 @@
 """The event, the limits on events, and the log that writes them.
 
-This package knows no subject. Each subject has its kinds of events in ``events.py``, and finds them in
-``events.py``.
+This package knows no particular event. ``agents/``, ``nodes/`` and ``jobs/`` each define and find their events in their
+own ``events.py``.
 """
