@@ -67,7 +67,7 @@ _Outcome = list[Target] | Exception
 class Resolver:
     """Looks up host names. Concurrent requests for the same name share one lookup. Safe for threads.
 
-    The resolver of the system has no timeout.
+    Each lookup has a deadline, which the system's resolver lacks.
     """
 
     def __init__(self) -> None:

@@ -63,7 +63,7 @@ class _Span(NamedTuple):
 class VoterHealth(StrEnum):
     """The health of a voter in metrics and reports: proven healthy, lost, or neither.
 
-    These words differ from ``group.py``. A voter that is reported unhealthy but is not lost is ``UNKNOWN`` here.
+    These words differ from ``VoterCount``. A voter that is reported unhealthy but is not lost is ``UNKNOWN`` here.
     """
 
     HEALTHY = "healthy"

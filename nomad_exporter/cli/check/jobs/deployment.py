@@ -237,10 +237,10 @@ def _report_failure(selection: JobSelection, path: str, failure: Failure) -> Dep
 
 
 def _read_hint(environment: Mapping[str, str], selection: JobSelection) -> str:
-    """Return the namespace to which the variable points. It is empty if there is none, or if an option settles it.
+    """Return the namespace in ``NOMAD_NAMESPACE``. It is empty if there is none, or if an option settles it.
 
     ``nomad job run`` obeys the variable, unless the job file overrides it. So it cannot select a copy of the job. It
-    only shows where else the pipeline may have submitted the job. All is pure.
+    only shows where else the pipeline may have submitted the job.
     """
     namespace = printable(environment.get("NOMAD_NAMESPACE", ""))
     if selection.namespace or namespace == ALL_NAMESPACES:
