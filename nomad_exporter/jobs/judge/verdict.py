@@ -128,9 +128,11 @@ class JudgedJob:
         return may_have_fault or self.last_seen is not None
 
     @property
-    def is_stopped_by_mistake(self) -> bool:
-        """Whether the job is meant to run, but is stopped or scaled to 0."""
-        return self.is_required and bool(self.verdict.state.row.if_critical)
+    def mistaken_stop(self) -> str:
+        """What has happened to a job that is meant to run, but is stopped or scaled to 0. Empty for any other job."""
+        if not self.is_required:
+            return ""
+        return self.verdict.state.row.if_critical or ""
 
     @property
     def message(self) -> str:

@@ -52,9 +52,11 @@ _RESTORE_READ_JOB = Remedy(
     "If the loss is intended, check the job yourself, and restart the exporter."
 )
 
-_MISSING = "no monitored region has this job, or the token cannot see it."
+_CRITICAL_JOB_MISSING = "no monitored region has this job, or the token cannot see it."
 
-_ADVICE = "Run the job again. If it is no longer meant to run, remove its name from --verdict.critical-jobs."
+_CRITICAL_JOB_ADVICE = (
+    "Run the job again. If it is no longer meant to run, remove its name from --verdict.critical-jobs."
+)
 
 
 class _Loss(NamedTuple):
@@ -300,13 +302,15 @@ def problems_of_critical_jobs(situation: Situation) -> Iterator[Problem]:
         found = [(entry, jobs.by_key[key]) for entry, jobs in read if key in jobs.by_key]
         if not found and is_all_read:
             last_meta = next((jobs.last_meta[key] for _, jobs in read if key in jobs.last_meta), ())
-            missing = _problem(first_entry.region, about._replace(last_meta=last_meta), key, _MISSING, since=None)
+            missing = _critical_job_problem(
+                first_entry.region, about._replace(last_meta=last_meta), key, _CRITICAL_JOB_MISSING, since=None
+            )
             yield from as_read(missing, [entry for entry, _ in read], situation.now)
         for entry, judged in found:
-            details = judged.verdict.state.row.if_critical
+            details = judged.mistaken_stop
             if details:
                 since = _stopped_since(judged, entry.skew)
-                stopped = _problem(entry.region, about._replace(job=judged), key, details, since)
+                stopped = _critical_job_problem(entry.region, about._replace(job=judged), key, details, since)
                 yield from as_read(stopped, [entry], situation.now)
 
 
@@ -315,7 +319,7 @@ def _stopped_since(judged: JudgedJob, skew: int) -> Since:
     return Since(judged.state_since - skew, is_exact)
 
 
-def _problem(region: RegionKey, about: About, key: JobKey, details: str, since: Since | None) -> Problem:
+def _critical_job_problem(region: RegionKey, about: About, key: JobKey, details: str, since: Since | None) -> Problem:
     command = nomad_command("job status", key.id, region=region.name, options={"namespace": key.namespace})
     return Problem(
         kind=Kind.CRITICAL_JOB_STOPPED,
@@ -325,7 +329,7 @@ def _problem(region: RegionKey, about: About, key: JobKey, details: str, since: 
         since=since,
         message=details[0].upper() + details[1:],
         details=details,
-        remedy=Remedy(_ADVICE, command),
+        remedy=Remedy(_CRITICAL_JOB_ADVICE, command),
     )
 
 
@@ -333,10 +337,10 @@ def problems_of_checks(situation: Situation) -> Iterator[Problem]:
     """Yield what is unknown or not monitored about the checks of each region that runs a service or a system job."""
     for entry in situation.jobs:
         if isinstance(entry.known, JudgedJobs) and entry.known.tally.can_have_checks:
-            yield from _of_region(entry.region, entry.known)
+            yield from _problems_of_checks_in(entry.region, entry.known)
 
 
-def _of_region(region: RegionKey, known: JudgedJobs) -> Iterator[Problem]:
+def _problems_of_checks_in(region: RegionKey, known: JudgedJobs) -> Iterator[Problem]:
     checks = known.jobs.checks
     jobs = known.tally.with_unknown_checks
     unknown = find_unknown_checks(checks, known.tally)

@@ -111,7 +111,7 @@ def job_status(judged: JudgedJob, *, is_outdated: bool) -> JobStatus:
 
 def _status_when_read(judged: JudgedJob) -> JobStatus:
     verdict = judged.verdict
-    if judged.has_stayed_down or judged.is_stopped_by_mistake:
+    if judged.has_stayed_down or judged.mistaken_stop:
         return JobStatus.DOWN
     status = verdict.state.row.status
     if status is None:
