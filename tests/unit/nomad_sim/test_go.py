@@ -42,3 +42,38 @@ def test_duration_has_format_of_go(seconds: float, text: str) -> None:
 @settings(deadline=None)
 def test_duration_is_parsed_back_exactly(nanoseconds: int) -> None:
     assert durations.seconds(go.duration(nanoseconds / 10**9)) == nanoseconds / 10**9
+
+
+@pytest.mark.parametrize(
+    ("unix", "to_the_second", "to_the_millisecond", "to_the_microsecond"),
+    [
+        pytest.param(0.0, "1970-01-01T00:00:00Z", "1970-01-01T00:00:00.000Z", "1970-01-01T00:00:00.000000Z", id="zero"),
+        pytest.param(
+            1795490053.323,
+            "2026-11-24T03:14:13Z",
+            "2026-11-24T03:14:13.323Z",
+            "2026-11-24T03:14:13.323000Z",
+            id="recorded",
+        ),
+        pytest.param(
+            1795490571.999999,
+            "2026-11-24T03:22:51Z",
+            "2026-11-24T03:22:51.999Z",
+            "2026-11-24T03:22:51.999999Z",
+            id="truncated, not rounded",
+        ),
+        pytest.param(
+            -62135596800.0,
+            "0001-01-01T00:00:00Z",
+            "0001-01-01T00:00:00.000Z",
+            "0001-01-01T00:00:00.000000Z",
+            id="Go's zero time",
+        ),
+    ],
+)
+def test_times_are_formatted_in_utc(
+    unix: float, to_the_second: str, to_the_millisecond: str, to_the_microsecond: str
+) -> None:
+    assert go.rfc3339(unix) == to_the_second
+    assert go.log_time(unix) == to_the_millisecond
+    assert go.log_time_json(unix) == to_the_microsecond
