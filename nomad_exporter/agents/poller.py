@@ -159,7 +159,7 @@ class PollReport(NamedTuple):
     has_returned: bool
     """Whether the agent responds or reaches a leader again, and may be another process than before."""
     has_membership_changed: bool
-    """Whether the agent's cluster has other agents than before, or other servers that respond."""
+    """Whether an agent has joined or left the cluster, or a server has stopped or resumed responding."""
     changed_regions: Sequence[RegionKey]
     """The regions that the agent has joined or left as a server."""
     accepted_token: tuple[RegionKey, Secret] | None
@@ -358,7 +358,11 @@ def _has_silence_changed(before: Snapshot, after: Snapshot) -> bool:
 
 
 def _has_membership_changed(before: Snapshot, after: Snapshot, source: AgentSource[Any]) -> bool:
-    """Return whether gossip, the Raft configuration or the servers that respond have changed, or who answers."""
+    """Return whether a poll shows a change among the agents of a cluster.
+
+    A poll of health shows that a discovered server has fallen silent or is back. Other polls show a change of gossip or
+    of the Raft configuration, or that another agent answers at the address.
+    """
     if source is HEALTH:
         return before.agent.is_discovered and not before.agent.is_client and _has_silence_changed(before, after)
     if after.other_agent and not before.other_agent:

@@ -163,7 +163,8 @@ class Exporter:
             on_round=runtime.chore("discovery", self._apply).request,
         )
         self._discoveries = self._discoverer.configure(config.seeds)
-        self._polled_discoveries = self._discoveries  # The newest ones whose agents are already being polled.
+        # This takes over new discoveries only after their agents are polled with the new tokens.
+        self._polled_discoveries = self._discoveries
 
         self._replace_agents(config)
         self._replace_region_lists(config)

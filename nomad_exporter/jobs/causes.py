@@ -37,12 +37,12 @@ class WhereToLook(Enum):
 
 
 class StartWait(NamedTuple):
-    """For how long an allocation may wait for a cause before its start."""
+    """For how long a cause, such as a waiting template, may delay the start of an allocation."""
 
     normal: float
     """The seconds after which the job counts as not starting."""
     confirmation: float | None
-    """The further seconds after which that is confirmed. None means the wait of the state."""
+    """The further seconds until the problem is confirmed. If it is None, the wait of the job's state applies."""
     is_outside: bool
     """Whether the wait is for something outside the job. Then it counts in a rolling update, and for batch jobs."""
 

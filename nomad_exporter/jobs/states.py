@@ -51,7 +51,10 @@ class Retry(StrEnum):
 
 
 class Concern(Enum):
-    """What a state is about if the job lacks no allocation. Each has the name of the kind that the problem gets."""
+    """The kind of problem that a state causes if no allocation of the job is missing, as after a failed run.
+
+    Each member has the name of a ``Kind`` in ``problems/kinds.py``, which this package must not import.
+    """
 
     JOB_FAULTY = auto()
     JOB_UNPLACEABLE = auto()
@@ -77,7 +80,7 @@ class StateRow:
     sequel: str = ""
     """What follows the advice about a known cause, which then takes the place of ``advice``."""
     if_only_late: str = ""
-    """Replaces ``advice`` if the deployment has only missed its deadline, so that nothing blames the version."""
+    """Replaces ``advice`` if the deployment has missed its deadline, but no new allocation was unhealthy."""
     action: str = ""
     """The command of Nomad that carries out the advice. Without it, the remedy's command shows more about the cause."""
     of_runs: str = ""
@@ -91,9 +94,9 @@ class StateRow:
     is_idle: bool = False
     """Whether the job does not run because somebody has decided so."""
     if_critical: str | None = None
-    """What is wrong if a job that must run is idle in this way. Empty if that is no mistake."""
+    """The text of the problem that a critical job gets in this idle state. Empty if the job gets no problem."""
     is_plain_shortage: bool = False
-    """Whether the state only says that allocations are missing, and not why they are not replaced."""
+    """Whether allocations are missing, and the state gives no reason why Nomad does not replace them."""
     is_normal_work: bool = False
     """Whether jobs pass through this state when they are started, deployed, scaled or moved."""
 
