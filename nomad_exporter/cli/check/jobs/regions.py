@@ -31,6 +31,10 @@ MAX_CLIENTS = 3
 """How many of the configured clients of a region are polled. Any client can forward the requests."""
 
 _NO_LEADER_REMEDY = Remedy("Without a leader, the state of the jobs may be out of date.", "nomad-exporter check quorum")
+_NAME_THE_REGIONS = Remedy(
+    "The check cannot tell whether these agents belong to another region, whose jobs it has not read. Bring them "
+    "back, or set the key region of each agent in --config.file."
+)
 _SEVERAL_LEADERS = JobsGap(
     GapReason.UNREAD,
     "the agents name different leaders",
@@ -79,15 +83,6 @@ def find_access(fleet: Iterable[Snapshot]) -> list[RegionAccess]:
     return [access for cluster, agents in group_by_cluster(fleet).items() for access in _of_cluster(cluster, agents)]
 
 
-def find_unplaced(fleet: Iterable[Snapshot]) -> list[str]:
-    """Return the names of the agents that reach no leader, and may belong to a region that ``find_access`` lacks."""
-    names = []
-    for agents in group_by_cluster(fleet).values():
-        if any(map(_leader_of, agents)) and not guess_region(agents):
-            names += [agent.agent.name for agent in agents if not _leader_of(agent) and not agent.known_region]
-    return names
-
-
 def _of_cluster(cluster: str, agents: Sequence[Snapshot]) -> Iterator[RegionAccess]:
     groups_by_region = _group_by_leader(agents)
     for name, groups in groups_by_region.items():
@@ -96,17 +91,20 @@ def _of_cluster(cluster: str, agents: Sequence[Snapshot]) -> Iterator[RegionAcce
             yield RegionAccess(region, gap=_SEVERAL_LEADERS)
         else:
             yield from (RegionAccess(region, group) for group in groups)
-    guessed_region = guess_region(agents)
+    # Only gossip shows that the cluster has no further region, to which a silent agent could belong.
+    has_gossip = any(agent[MEMBERS].answer for agent in agents)
+    guessed_region = guess_region(agents) if has_gossip else ""
     cut_off: dict[str, list[Snapshot]] = defaultdict(list)
     for agent in agents:
         if not _leader_of(agent):
             cut_off[agent.known_region or guessed_region].append(agent)
     for name, members in cut_off.items():
-        if name in groups_by_region:
+        if name and name in groups_by_region:
             continue
+        gap = _explain_cut_off(members)
         if not name and groups_by_region:
-            continue  # These agents may belong to a region that has a leader. ``find_unplaced`` names them.
-        yield RegionAccess(RegionKey(cluster, name or UNKNOWN_REGION), gap=_explain_cut_off(members))
+            gap = replace(gap, remedy=_NAME_THE_REGIONS)
+        yield RegionAccess(RegionKey(cluster, name or UNKNOWN_REGION), gap=gap)
 
 
 def _group_by_leader(agents: Iterable[Snapshot]) -> dict[str, list[list[Snapshot]]]:

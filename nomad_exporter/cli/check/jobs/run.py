@@ -11,20 +11,12 @@ from nomad_exporter.agents.poller import PollTransport
 from nomad_exporter.app.open_files import raise_file_limit
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock, Instant, skewed
-from nomad_exporter.base.text import format_list
 from nomad_exporter.cli.check.budget import plan_budget, run_until
 from nomad_exporter.cli.check.collect import Collector
 from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.reads import OUT_OF_TIME, JobReader, JobsRead, OpenFurther
-from nomad_exporter.cli.check.jobs.regions import (
-    SOURCES,
-    RegionAccess,
-    choose_candidates,
-    find_access,
-    find_unplaced,
-    is_server,
-)
+from nomad_exporter.cli.check.jobs.regions import SOURCES, RegionAccess, choose_candidates, find_access, is_server
 from nomad_exporter.cli.check.polls import GRACE_SECONDS
 from nomad_exporter.cli.check.search import Search
 from nomad_exporter.cli.check.selection import Selection
@@ -96,12 +88,6 @@ class RegionFinder:
         candidates = choose_candidates(self._search.agents, self._seeds)
         collector = Collector(self._connect, self._clock, plan_budget(seconds, len(candidates), raise_file_limit()))
         collector.poll(candidates, SOURCES, seconds_left)
-        unplaced = find_unplaced(collector.snapshots())
-        if unplaced:
-            self._warn(
-                f"No leader is reached through {format_list(unplaced)}. If that is another region, its jobs are not "
-                "checked. Set the key region of each agent in --config.file."
-            )
         return find_access(collector.snapshots())
 
 

@@ -15,7 +15,7 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.reply import Reply
 from nomad_sim.api.routes import NomadApi
 from tests.support.clusters import pass_time
-from tests.support.job_server import CORE, EVERYTHING, allocation, json_reply
+from tests.support.job_server import CORE, DENIED, EVERYTHING, allocation, json_reply
 from tests.support.sentences import JOBS_OK
 from tests.support.sim_requests import api_of_two_regions, with_clients
 from tests.unit.cli.check.simulated_nomad import C1, JOBS_TOKEN, S1, S2, S3, Nomad, listed
@@ -120,14 +120,6 @@ def test_dead_server_does_not_hide_the_jobs_of_its_region(nomad: Nomad) -> None:
     assert nomad.warnings == []
 
 
-def test_dead_agent_whose_region_cannot_be_known_is_a_warning(nomad: Nomad) -> None:
-    nomad.deny_all_but_jobs()
-    nomad.stop(S1)
-
-    assert nomad.ask(S1, S2).answer.ok
-    assert nomad.warnings[0].startswith(f"No leader is reached through {S1}.")
-
-
 def test_next_agent_is_asked_after_a_failed_read(nomad: Nomad) -> None:
     nomad.faults[S1] = {"/v1/jobs": Reply(500, b"rpc error")}
 
@@ -166,10 +158,23 @@ def test_only_the_selected_region_is_read(federation: Nomad) -> None:
     assert federation.asked_for_jobs() == {"s1.west"}
 
 
-def test_region_whose_servers_are_all_dead_prevents_a_yes(federation: Nomad) -> None:
+@pytest.mark.parametrize("denied", [(), ("members",), ("self", "members")], ids="+".join)
+def test_dead_region_prevents_a_yes_although_no_agent_has_the_key_region(federation, denied):
+    federation.faults["s1.east"] = {f"/v1/agent/{source}": DENIED for source in denied}
     federation.stop("s1.west")
 
-    assert federation.ask("s1.east", "s1.west").answer.reason == "unread"
+    answer = federation.ask("s1.east", "s1.west").answer
+
+    assert (answer.state.name, answer.reason) == ("UNKNOWN", "unread")
+    assert "s1.west (connection refused)" in answer.message
+
+
+def test_key_region_tells_a_dead_server_from_a_dead_region_without_gossip(nomad):
+    nomad.deny_all_but_jobs()
+    nomad.stop(S1)
+
+    assert "set the key region" in nomad.ask(S1, S2).answer.remedy.advice
+    assert nomad.ask(listed(S1, region="global"), listed(S2, region="global")).answer.ok
 
 
 def put_services(nomad: Nomad, count: int) -> None:
