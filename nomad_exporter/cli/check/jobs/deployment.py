@@ -16,7 +16,7 @@ from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.reads import READ_SECONDS, JobsRead
 from nomad_exporter.cli.check.jobs.run import JOBS_TOKEN_REMEDY, JobsCheck
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
-from nomad_exporter.jobs.judge.region import GapReason, failure_gap
+from nomad_exporter.jobs.judge.region import OMISSIONS, GapReason, failure_gap
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.jobs.read.endpoints.copies import has_copy
@@ -34,6 +34,7 @@ from nomad_exporter.jobs.report.deployment import (
 )
 from nomad_exporter.jobs.report.entries import SelectionReason, gap_report, job_labels, job_name
 from nomad_exporter.jobs.report.selection import ALL_NAMESPACES, JobSelection, PlacedJob, find_job
+from nomad_exporter.jobs.report.survey import Survey
 from nomad_exporter.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure
@@ -114,10 +115,7 @@ class DeploymentCheck:
             names = list_known(placed.region.name for placed in found)
             return _ask_for_region(self._selection, f"Several regions have a job {self._selection.job}: {names}.")
         answer = self._find_doubt(found[0], deadline) or self._follow(found[0], began, deadline)
-        # What was not read may be a failing check, or the same job in another region.
-        if answer.report.ok and overview.survey.gaps:
-            return DeploymentAnswer(gap_report(*overview.survey.gaps[0]))
-        return answer
+        return _limit_yes(answer, overview.survey) if answer.report.ok else answer
 
     def _find_missing_region(self, found: list[PlacedJob], deadline: Instant) -> DeploymentAnswer | None:
         """Return the answer that asks for ``--region``, or None if the check does not need that option."""
@@ -183,6 +181,15 @@ class DeploymentCheck:
         checks = RegionChecks() if rollout.old else read.jobs.checks
         self._judged = judge_jobs((), replace(read.jobs, by_key={key: job}, checks=checks), self._judged, read_at)
         return self._judged.by_key[key]
+
+
+def _limit_yes(yes: DeploymentAnswer, survey: Survey) -> DeploymentAnswer:
+    """Return what is left of a yes, given what the ``survey`` could not read or does not monitor."""
+    # What was not read may be a failing check, or the same job in another region.
+    if survey.gaps:
+        return DeploymentAnswer(gap_report(*survey.gaps[0]))
+    sentences = [yes.report.message, *(OMISSIONS[omission].message for omission in survey.omissions)]
+    return yes._replace(report=yes.report._replace(message=" ".join(sentences)))
 
 
 def _read_ineligible_nodes(session: Session) -> frozenset[str]:

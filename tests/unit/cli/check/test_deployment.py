@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from nomad_exporter.jobs.judge.region import OMISSIONS
+from nomad_exporter.jobs.read.check_results import Omission
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.output.reports.report import CheckState
 from tests.support.clusters import pass_time
@@ -304,6 +306,16 @@ def test_service_checks_that_cannot_be_read_are_no_yes():
     pipeline.server.faults["Services"] = Reply(500, b"rpc error")
 
     assert pipeline.ask() == ("UNKNOWN", "checks_unknown", False)
+
+
+def test_yes_says_which_service_checks_are_not_monitored(pipeline):
+    assert "not monitored" not in pipeline.check.attempt(30.0).message
+
+    pipeline.server.faults["Services"] = json_reply([allocation("running")])
+    report = pipeline.check.attempt(30.0)
+
+    assert report.ok
+    assert OMISSIONS[Omission.SWITCHED_OFF].message in report.message
 
 
 def test_failed_request_does_not_end_the_wait_or_change_the_version(pipeline):
