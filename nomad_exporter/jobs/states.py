@@ -153,8 +153,9 @@ class JobState(RowEnum):
     )
     DEPLOYING = "deploying", StateRow(
         conditions=_OK,
-        meaning="The job runs, and a deployment is in progress or waits for another region. During a deployment in "
-        "progress, missing allocations are no fault as long as every task group has a running allocation.",
+        # During a deployment in progress, missing allocations are no fault as long as every task group has a running
+        # allocation.
+        meaning="The job runs, and a deployment is in progress or waits for another region.",
         wait=NEVER,
         concern=Concern.JOB_DEPLOYING,
         status=JobStatus.DEPLOYING,
@@ -223,16 +224,17 @@ class JobState(RowEnum):
     )
     ENDED = "ended", StateRow(
         conditions=_OK,
-        meaning="A batch job or the last run of a periodic job has ended, and the result is unclear. It was stopped, "
-        "it had no allocation, or it has both failed and completed allocations whose details were not read.",
+        # It was stopped, it had no allocation, or it has both failed and completed allocations whose details were not
+        # read.
+        meaning="A batch job or the last run of a periodic job has ended, and the result is unclear.",
         wait=NEVER,
         concern=None,
         status=JobStatus.ENDED,
     )
     SCHEDULED = "scheduled", StateRow(
         conditions=_OK,
-        meaning="No result of a periodic job is known. No run has ended yet, or Nomad has collected the runs as "
-        "garbage.",
+        # No run has ended yet, or Nomad has collected the runs as garbage.
+        meaning="No result of a periodic job is known.",
         wait=NEVER,
         concern=None,
         status=JobStatus.WITHOUT_RESULT,
@@ -263,9 +265,9 @@ class JobState(RowEnum):
     )
     UNPLACEABLE = "unplaceable", StateRow(
         conditions=_BY_COUNTS,
-        meaning="Nomad finds no client for an allocation. A batch job or a run has this state only while nothing else "
-        "of that task group runs or starts. A sysbatch job or its run also has this state if it has ended without a "
-        "client.",
+        # A batch job or a run has this state only while nothing else of that task group runs or starts. A sysbatch job
+        # or its run also has this state if it has ended without a client.
+        meaning="Nomad finds no client for an allocation.",
         advice="Add or free a suitable client, or change what the job asks for. Nomad then places the allocations by "
         "itself.",
         of_runs="a run gets no allocation",
@@ -284,8 +286,8 @@ class JobState(RowEnum):
     # The wait is that of batch jobs and runs, whose retries may still succeed.
     CRASH_LOOPING = "crash_looping", StateRow(
         conditions=_BY_COUNTS,
-        meaning="A task or a sidecar has failed at least twice, and has not run well since. The state also lasts "
-        "through the moments in which the task runs.",
+        # The state also lasts through the moments in which the task runs.
+        meaning="A task or a sidecar has failed at least twice, and has not run well since.",
         advice="Read the events of the allocation, and the log of the task that fails.",
         sequel="If a new version is to blame, revert the job.",
         of_runs="an active run keeps failing",
@@ -294,9 +296,10 @@ class JobState(RowEnum):
     )
     NOT_STARTING = "not_starting", StateRow(
         conditions=_BY_COUNTS,
-        meaning="An allocation has waited too long for its start: one minute for a template, two minutes for a "
-        "prestart task, a CSI volume or the end of the previous allocation, or five minutes for anything else. The "
-        "state begins at once if a restart policy delays the start by more than a minute.",
+        # The limit is one minute for a template, two minutes for a prestart task, a CSI volume or the end of the
+        # previous allocation, or five minutes for anything else. The state begins at once if a restart policy delays
+        # the start by more than a minute.
+        meaning="An allocation has waited too long for its start.",
         advice="Read the events of the allocation. A download may be slow, a volume may be in use, or Docker may hang.",
         of_runs="an active run does not start",
         wait=REPAIR,
@@ -304,8 +307,8 @@ class JobState(RowEnum):
     )
     NOT_RUNNING = "not_running", StateRow(
         conditions=_DOWN,
-        meaning="A task group has no running and no starting allocation. That includes a task group of a system job "
-        "that matches no client.",
+        # That includes a task group of a system job that matches no client.
+        meaning="A task group has no running and no starting allocation.",
         advice=_ENDED_ADVICE,
         wait=REPLACEMENT,
         concern=None,
@@ -313,8 +316,8 @@ class JobState(RowEnum):
     )
     STARTING = "starting", StateRow(
         conditions=(Condition.STARTING,),
-        meaning="No allocation of a task group serves yet. Each is starting, waits for the restart of a task, or has "
-        "not passed its checks since its start.",
+        # Each is starting, waits for the restart of a task, or has not passed its checks since its start.
+        meaning="No allocation of a task group serves yet.",
         advice="If this lasts, read the events of the allocation. A download may be slow, or a task may keep failing.",
         wait=SLOW_START,
         concern=None,
@@ -331,8 +334,9 @@ class JobState(RowEnum):
     # If the start takes too long, the state becomes NOT_STARTING.
     REPLACING = "replacing", StateRow(
         conditions=_DEGRADED,
+        # Without read-job, so does a system job that is starting on a node.
         meaning="A service runs fewer allocations than it should, and all missing allocations are starting, as in a "
-        "drain. Without read-job, so does a system job that is starting on a node.",
+        "drain.",
         advice="If this lasts, read the events of the allocation. A download may be slow, or a task may keep failing.",
         wait=NEVER,
         concern=None,
@@ -359,8 +363,9 @@ class JobState(RowEnum):
     )
     UNHEALTHY = "unhealthy", StateRow(
         conditions=_BY_COUNTS,
+        # Without read-job, a failed deployment looks like this.
         meaning="Allocations did not become healthy when they started, nothing shows that they work by now, and no "
-        "deployment is known. Without read-job, a failed deployment looks like this.",
+        "deployment is known.",
         advice="A deployment has probably failed. Read the checks and the logs of the unhealthy allocations.",
         wait=SECOND_READ,
         concern=Concern.DEPLOYMENT_FAILING,
@@ -377,8 +382,8 @@ class JobState(RowEnum):
     )
     DEPLOYMENT_FAILED = "deployment_failed", StateRow(
         conditions=_BY_COUNTS,
-        meaning="A deployment has failed. Either Nomad has not reverted the job, or the restored version has canaries "
-        "that wait for promotion.",
+        # Either Nomad has not reverted the job, or the restored version has canaries that wait for promotion.
+        meaning="A deployment has failed.",
         advice="Nomad does not continue the deployment. Submit a fixed version, or revert the job to a stable version. "
         f"After a repair outside the job, {Retry.REDEPLOY}",
         sequel=f"Then submit a fixed version, revert the job, or {Retry.REDEPLOY}",

@@ -1,13 +1,13 @@
-"""What the exporter declares, as Markdown: settings, metrics, reasons, paths and limits."""
+"""What the exporter declares, as Markdown: settings, metrics, reasons and paths."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import groupby
 from typing import Any
 
-from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, ReasonRow
+from nomad_exporter.agents.judge.reasons import VERDICT_REASONS
 from nomad_exporter.agents.metrics.polls import TRANSITIONS
 from nomad_exporter.base import durations
 from nomad_exporter.cli import entry
@@ -23,7 +23,6 @@ from nomad_exporter.problems.traits import NEVER
 from nomad_exporter.web.routes import ROUTES
 from nomad_exporter.web.self_metrics import SelfMetrics
 from tools.catalogue import FAMILIES
-from tools.docs.limits import INTERNAL_LIMITS, LIMITS, Limit
 from tools.docs.markdown import Row, code_list, format_sections, format_table, mark_code, split_sentences
 
 # Settings
@@ -74,6 +73,8 @@ _GROUPS = {
 _CORE_GROUPS = ("Raft", "Gossip (serf)", "Client", "Runtime")
 """The groups with which the metrics page begins."""
 
+_METRIC_HEAD = ("Metric", "Labels", "Meaning")
+
 
 def core_metrics() -> str:
     """Return one table for each core group of metric families."""
@@ -84,8 +85,7 @@ def core_metrics() -> str:
 def metrics() -> str:
     """Return one table for each group outside the core, and one for the exporter's own families."""
     sections = [(heading, table) for heading, table in _metric_tables().items() if heading not in _CORE_GROUPS]
-    own = format_table(("Metric", "Type", "Labels", "Meaning"), _own_metrics())
-    return format_sections([*sections, ("Exporter", own)])
+    return format_sections([*sections, ("Exporter", format_table(_METRIC_HEAD, _own_metrics()))])
 
 
 def _metric_tables() -> dict[str, str]:
@@ -93,17 +93,9 @@ def _metric_tables() -> dict[str, str]:
     groups: dict[str, list[Row]] = {heading: [] for heading in _GROUPS.values()}
     for family in FAMILIES:
         origin = _origin(family)
-        groups.setdefault(_GROUPS.get(origin, origin.capitalize()), []).append(_metric(family))
-    return {heading: _metric_table(rows) for heading, rows in groups.items() if rows}
-
-
-def _metric_table(rows: list[Row]) -> str:
-    """Return the table of one group. Leave out an origin that all rows share, because it repeats the heading."""
-    head = ("Metric", "Type", "Labels", "Meaning")
-    origins = {row[-1] for row in rows}
-    if len(origins) == 1:
-        return format_table(head, [row[:-1] for row in rows])
-    return format_table((*head, "Origin"), rows)
+        row = _metric(family.name, family.labels, family.help)
+        groups.setdefault(_GROUPS.get(origin, origin.capitalize()), []).append(row)
+    return {heading: format_table(_METRIC_HEAD, rows) for heading, rows in groups.items() if rows}
 
 
 def essential_metrics() -> str:
@@ -134,25 +126,19 @@ def _origin(family: Family[Any]) -> str:
     return group if group in _GROUPS else source
 
 
-def _metric(family: Family[Any]) -> Row:
-    return f"`{family.name}`", family.type, code_list(family.labels), mark_code(family.help), mark_code(family.origin)
-
-
-def own_metrics() -> Iterator[tuple[str, str, list[str], str]]:
-    """Yield name, type, labels and HELP of the exporter's own families, except those of its process and of Python."""
-    metrics = SelfMetrics()
-    metrics.requests.count("/", 200, 0)  # Labels appear with the first sample.
-    page = encode(metrics.collect(), Format.TEXT).decode()
-    pattern = r"^# HELP (nomad_exporter_\S+) (.*)\n# TYPE \S+ (\S+)\n\1(?:\{(.*)\})?"
-    for name, meaning, kind, labels in re.findall(pattern, page, re.MULTILINE):
-        yield name, kind, re.findall(r"(\w+)=", labels), meaning
+def _metric(name: str, labels: Iterable[str], meaning: str) -> Row:
+    return f"`{name}`", code_list(labels), mark_code(meaning)
 
 
 def _own_metrics() -> Iterator[Row]:
     """Yield the exporter's own families; those about its process and Python share one row."""
-    for name, kind, labels, meaning in own_metrics():
-        yield f"`{name}`", kind, code_list(labels), mark_code(meaning)
-    yield "`process_*`, `python_*`", "", "", "The exporter's process and its Python runtime."
+    metrics = SelfMetrics()
+    metrics.requests.count("/", 200, 0)  # Labels appear with the first sample.
+    page = encode(metrics.collect(), Format.TEXT).decode()
+    pattern = r"^# HELP (nomad_exporter_\S+) (.*)\n# TYPE .*\n\1(?:\{(.*)\})?"
+    for name, meaning, labels in re.findall(pattern, page, re.MULTILINE):
+        yield _metric(name, re.findall(r"(\w+)=", labels), meaning)
+    yield "`process_*`, `python_*`", "", "The exporter's process and its Python runtime."
 
 
 # Reasons
@@ -160,26 +146,16 @@ def _own_metrics() -> Iterator[Row]:
 
 def failure_reasons() -> str:
     """Return a section for each reason of a failed poll."""
-    return format_sections(
-        (f"`{reason}`", _explain(remedy.meaning, remedy.remedy)) for reason, remedy in FAILURE_REASONS.items()
-    )
+    return format_sections(_explain(reason, row.meaning, row.remedy) for reason, row in FAILURE_REASONS.items())
 
 
 def verdict_reasons() -> str:
-    """Return a section for each reason of a verdict, with the verdicts that it answers."""
-    return format_sections(
-        (f"`{reason}`", f"HTTP status: {_statuses(remedy)}.\n\n{_explain(remedy.meaning, remedy.remedy)}")
-        for reason, remedy in VERDICT_REASONS.items()
-    )
+    """Return a section for each reason of a verdict."""
+    return format_sections(_explain(reason, row.meaning, row.remedy) for reason, row in VERDICT_REASONS.items())
 
 
-def _statuses(remedy: ReasonRow) -> str:
-    statuses = {question: 200 if question in remedy.yes else 503 for question in remedy.questions}
-    return ", ".join(f"{status} at `/health/{question}`" for question, status in statuses.items())
-
-
-def _explain(meaning: str, remedy: str) -> str:
-    return split_sentences(mark_code(f"{meaning}\n\n**What to do:** {remedy}\n"))
+def _explain(reason: str, meaning: str, remedy: str) -> tuple[str, str]:
+    return f"`{reason}`", split_sentences(mark_code(f"{meaning}\n\n**What to do:** {remedy}\n"))
 
 
 def job_states() -> str:
@@ -207,18 +183,3 @@ def long_intervals() -> str:
         for row in LONG_INTERVALS
     ]
     return format_table(("Clients", "Interval of `/v1/agent/health`", "Interval of `/v1/agent/self`"), rows)
-
-
-def limits() -> str:
-    """Return a table of the limits that a large installation can reach."""
-    return _format_limits(LIMITS)
-
-
-def internal_limits() -> str:
-    """Return a table of the limits that unusual input or a slow network can reach."""
-    return _format_limits(INTERNAL_LIMITS)
-
-
-def _format_limits(table: tuple[Limit, ...]) -> str:
-    rows = [(limit.subject, limit.value, limit.beyond) for limit in table]
-    return format_table(("What is limited", "Limit", "What happens beyond the limit"), rows)

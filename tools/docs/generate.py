@@ -14,10 +14,8 @@ from tools.docs.exporter import (
     core_metrics,
     essential_metrics,
     failure_reasons,
-    internal_limits,
     job_causes,
     job_states,
-    limits,
     long_intervals,
     metrics,
     paths,
@@ -25,6 +23,7 @@ from tools.docs.exporter import (
     settings,
     verdict_reasons,
 )
+from tools.docs.limits import limits
 from tools.docs.runbooks import to_html, to_text
 from tools.generated import write
 
@@ -35,7 +34,7 @@ CHART = DOCS.parent / "helm/nomad-exporter"
 PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "reference/configuration.md": {"settings": settings, "paths": paths},
     "reference/discovery.md": {"long intervals": long_intervals},
-    "reference/performance.md": {"limits": limits, "internal limits": internal_limits},
+    "reference/performance.md": {"limits": limits},
     "reference/metrics.md": {"core metrics": core_metrics, "essential metrics": essential_metrics, "metrics": metrics},
     "reference/problems.md": {"kinds": problem_kinds},
     "reference/jobs.md": {"states": job_states, "causes": job_causes},

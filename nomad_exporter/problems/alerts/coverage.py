@@ -3,7 +3,17 @@
 Prometheus remembers an alert that an exporter has called due. The alert ends when that exporter says so. If the
 exporter is gone or blind, it ends when a successor or a partner has judged such alerts, and has not called it due. So
 an exporter must not judge an alert while its predecessor may have known better. A ``Coverage`` is the series with
-which the exporter says that it judges alerts. The rules and the manual call that series a judgement.
+which the exporter says that it judges alerts. The rules call that series a judgement, and the series of a due
+alert a claim. An alert is due until its claim becomes 0, or a judgement is over 90 seconds newer than the claim::
+
+    Time   Event                                                    Claim of A   Judgement of B   Due
+    10:00  Exporter A has seen a client down for three minutes.     10:00                         yes
+    10:05  A claims the alert in each scrape, and is then stopped.  10:05                         yes
+    10:30  The client returns, but no exporter runs.                10:05                         yes
+    10:40  Exporter B starts, and has not looked at every client.   10:05                         yes
+    10:42  B judges NomadNodeDown, and does not claim this alert.   10:05        10:42            no
+
+If the client were still down, B would claim the alert before its first judgement, and the alert would go on.
 
 The exporter judges the alerts of a row in a region if all of this holds:
 

@@ -186,9 +186,8 @@ def test_options_of_commands_exist(name: str) -> None:
     assert flags <= options()
 
 
-@pytest.mark.parametrize("document", ["README.md", "docs/reference/prometheus.md"])
-def test_shown_rule_is_a_shipped_one(document):
-    [rule] = [block for block in blocks(document, "yaml") if "nomad:alerts:due" in block]
+def test_shown_rule_is_a_shipped_one():
+    [rule] = [block for block in blocks("docs/reference/prometheus.md", "yaml") if "nomad:alerts:due" in block]
 
     assert textwrap.indent(rule, " " * 6) in (ROOT / "prometheus/nomad.rules.yml").read_text()
 

@@ -390,7 +390,7 @@ def test_job_with_secrets_reads_them_once_and_says_what_an_older_nomad_needs(ini
 
 
 def test_commands_for_the_job_are_those_of_the_guide(init):
-    guide = (GUIDE / "install.md").read_text()
+    guide = (GUIDE / "nomad-job.md").read_text()
 
     put, run = job_commands(init(*PLAIN_SEED, "--nomad.discover-allow=10.0.0.0/16"))
 
@@ -464,7 +464,7 @@ def test_dashboards_link_to_the_runbooks_of_the_user(init):
 @pytest.mark.ci
 @pytest.mark.parametrize("changes", [{}, {"runbooks": "http://[::1]/a"}])
 def test_files_of_prometheus_and_alertmanager_fit_into_a_template_of_nomad(init, changes):
-    # The first two are the delimiters that docs/reference/prometheus.md recommends. HCL reads the others in a heredoc.
+    # The first two are the delimiters that docs/guide/nomad-job.md recommends. HCL reads the others in a heredoc.
     syntax = ("[[", "]]", "${", "%{")
 
     init(*TLS_SEED, "--exporter-address=[::1]:1", alerts_file(**changes))
