@@ -1,4 +1,7 @@
-"""The limits that the manual states, in seconds, with the default intervals. Nothing else excuses a verdict."""
+"""The delays of the verdicts, in seconds, with the default intervals. Nothing else excuses a verdict.
+
+The manual repeats those that a user must allow for.
+"""
 
 from __future__ import annotations
 

@@ -108,7 +108,7 @@ def compare_with_check(step: Step, roles: Mapping[Role, Names], check: Callable[
 def _expected_of_check(expectation: Expectation) -> dict[str, tuple[str, object]]:
     """Return a field of the finding of ``check`` and its expected value, by question.
 
-    A check knows no earlier answers of an agent. docs/reference/health.md states the differences that follow from this.
+    A check knows no earlier answers of an agent. So some of its answers differ from those of the exporter.
     """
     expected: dict[str, tuple[str, object]] = {}
     if expectation.live:
