@@ -52,7 +52,8 @@ def format_steps_after_update(directory: Path, outcomes: Mapping[Path, FileOutco
     lines = [
         *(f"# {directory / path} is new. Add it to rule_files, unless a pattern matches it." for path in created),
         "# If your programs read copies of the rules, the template or the dashboards, copy only those files again.",
-        "# Then reload Prometheus and Alertmanager.",
+        "# Then reload Prometheus.",
+        "# Reload Alertmanager when no alert is open, because a reload can repeat notifications.",
     ]
     return "\n".join(lines) + "\n"
 

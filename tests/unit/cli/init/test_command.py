@@ -784,7 +784,7 @@ def test_update_prints_no_steps_of_a_new_installation(init):
     output = init("--update")
 
     assert printed_steps(output) == []
-    assert "reload Prometheus and Alertmanager" in output.out
+    assert "reload Prometheus.\n# Reload Alertmanager when no alert is open" in output.out
 
 
 def test_no_job_is_broken_unless_jobs_are_read(init):
