@@ -32,7 +32,7 @@ MAX_CLIENTS = 3
 
 _NO_LEADER_REMEDY = Remedy("Without a leader, the state of the jobs may be out of date.", "nomad-exporter check quorum")
 _NAME_THE_REGIONS = Remedy(
-    "The check cannot tell whether these agents belong to another region, whose jobs it has not read. Bring them "
+    "The check cannot tell whether these agents belong to another region, which it has not read. Bring them "
     "back, or set the key region of each agent in --config.file."
 )
 _SEVERAL_LEADERS = JobsGap(
@@ -73,6 +73,19 @@ def choose_candidates(agents: Iterable[Agent], seeds: Iterable[Seed]) -> list[Ag
     return candidates
 
 
+def find_unplaced(agents: Iterable[Agent], fleet: Sequence[Snapshot]) -> list[Agent]:
+    """Return the ``agents`` that were not polled, and that may be the only way to a further region."""
+    polled = {snapshot.agent for snapshot in fleet}
+    single = {cluster for cluster, members in group_by_cluster(fleet).items() if len(_gossiped_regions(members)) == 1}
+    return [agent for agent in agents if agent not in polled and not agent.region and agent.cluster not in single]
+
+
+def _gossiped_regions(agents: Iterable[Snapshot]) -> set[str]:
+    """Return the regions that the servers among the ``agents`` know. Only they show that there is no further region."""
+    answers = filter(None, (agent[MEMBERS].answer for agent in agents))
+    return {member.region for answer in answers for member in answer.members if member.region}
+
+
 def is_server(snapshot: Snapshot) -> bool:
     """Return whether an agent says that it is a server, and is not configured as a client."""
     return snapshot.may_be_server and Role.SERVER in snapshot.roles
@@ -91,9 +104,7 @@ def _of_cluster(cluster: str, agents: Sequence[Snapshot]) -> Iterator[RegionAcce
             yield RegionAccess(region, gap=_SEVERAL_LEADERS)
         else:
             yield from (RegionAccess(region, group) for group in groups)
-    # Only gossip shows that the cluster has no further region, to which a silent agent could belong.
-    has_gossip = any(agent[MEMBERS].answer for agent in agents)
-    guessed_region = guess_region(agents) if has_gossip else ""
+    guessed_region = guess_region(agents) if _gossiped_regions(agents) else ""
     cut_off: dict[str, list[Snapshot]] = defaultdict(list)
     for agent in agents:
         if not _leader_of(agent):

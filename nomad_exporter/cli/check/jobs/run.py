@@ -16,7 +16,14 @@ from nomad_exporter.cli.check.collect import Collector
 from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.proofs import Prover
 from nomad_exporter.cli.check.jobs.reads import OUT_OF_TIME, JobReader, JobsRead, OpenFurther
-from nomad_exporter.cli.check.jobs.regions import SOURCES, RegionAccess, choose_candidates, find_access, is_server
+from nomad_exporter.cli.check.jobs.regions import (
+    SOURCES,
+    RegionAccess,
+    choose_candidates,
+    find_access,
+    find_unplaced,
+    is_server,
+)
 from nomad_exporter.cli.check.polls import GRACE_SECONDS
 from nomad_exporter.cli.check.search import Search
 from nomad_exporter.cli.check.selection import Selection
@@ -88,6 +95,7 @@ class RegionFinder:
         candidates = choose_candidates(self._search.agents, self._seeds)
         collector = Collector(self._connect, self._clock, plan_budget(seconds, len(candidates), raise_file_limit()))
         collector.poll(candidates, SOURCES, seconds_left)
+        collector.poll(find_unplaced(self._search.agents, collector.snapshots()), SOURCES, seconds)
         return find_access(collector.snapshots())
 
 

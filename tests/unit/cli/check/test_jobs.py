@@ -169,6 +169,29 @@ def test_dead_region_prevents_a_yes_although_no_agent_has_the_key_region(federat
     assert "s1.west (connection refused)" in answer.message
 
 
+@pytest.mark.parametrize("servers", [(), ("s1.east",)], ids=["only clients", "with a server"])
+def test_dead_region_prevents_a_yes_although_its_only_agent_is_a_late_client(federation, servers):
+    clients = [listed(f"c{number}", roles=frozenset({Role.CLIENT})) for number in range(MAX_CLIENTS + 1)]
+    leader = federation.connect(listed("s1.east")).get("/v1/status/leader", 1.0, 1000)
+    for client in clients:
+        federation.faults[client.name] = {"/v1/status/leader": leader, "/v1/agent": DENIED}
+    federation.stop(clients[-1].name)
+
+    answer = federation.ask(*servers, *clients).answer
+
+    assert (answer.state.name, answer.reason) == ("UNKNOWN", "unread")
+    assert f"{clients[-1].name} (connection refused)" in answer.message
+
+
+def test_few_clients_are_polled_if_gossip_shows_a_single_region(nomad):
+    clients = [listed(f"c{number}", roles=frozenset({Role.CLIENT})) for number in range(10)]
+    for client in clients:
+        nomad.stop(client.name)
+
+    assert nomad.ask(S1, *clients).answer.ok
+    assert len({name for name, _ in nomad.requests} - {S1}) == MAX_CLIENTS
+
+
 def test_key_region_tells_a_dead_server_from_a_dead_region_without_gossip(nomad):
     nomad.deny_all_but_jobs()
     nomad.stop(S1)
