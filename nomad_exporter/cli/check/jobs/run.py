@@ -151,7 +151,11 @@ class JobsCheck:
         if names_regions:
             self._name_regions(deadline)
         now = self._clock()
-        return [self._judge(access, self._reads.get(position), now) for position, access in enumerate(self._regions)]
+        return [
+            self._judge(access, self._reads.get(position), now)
+            for position, access in enumerate(self._regions)
+            if not self._is_ruled_out(access)
+        ]
 
     def read_of(self, region: RegionKey, key: JobKey) -> JobsRead:
         """Return the newest read of a ``region`` in which the job with this ``key`` was found."""
@@ -167,6 +171,13 @@ class JobsCheck:
     def reads(self) -> list[JobsRead]:
         """The newest read of each selected region, unless that read has failed."""
         return [read for read in self._reads.values() if isinstance(read, JobsRead)]
+
+    def _is_ruled_out(self, access: RegionAccess) -> bool:
+        """Return whether silent agents of an unknown region do not matter, because the selected region was found."""
+        if access.agents or access.region.name != UNKNOWN_REGION:
+            return False
+        selected = RegionKey(access.region.cluster, self._jobs.region)
+        return any(other.region == selected and other.agents for other in self._regions)
 
     def _name_regions(self, deadline: Instant) -> None:
         reader = JobReader(self._jobs, self._connect, self._clock)

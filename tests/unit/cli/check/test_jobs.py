@@ -169,6 +169,13 @@ def test_dead_region_prevents_a_yes_although_no_agent_has_the_key_region(federat
     assert "s1.west (connection refused)" in answer.message
 
 
+@pytest.mark.parametrize(("region", "is_yes"), [("east", True), ("west", False)])
+def test_silent_agent_does_not_matter_once_the_selected_region_is_found(federation, region, is_yes):
+    federation.stop("s1.west")
+
+    assert federation.ask("s1.east", "s1.west", region=region).answer.ok == is_yes
+
+
 @pytest.mark.parametrize("servers", [(), ("s1.east",)], ids=["only clients", "with a server"])
 def test_dead_region_prevents_a_yes_although_its_only_agent_is_a_late_client(federation, servers):
     clients = [listed(f"c{number}", roles=frozenset({Role.CLIENT})) for number in range(MAX_CLIENTS + 1)]
