@@ -306,6 +306,7 @@ def test_hold_that_runs_out_is_no_partial_repair(alertmanager: Alertmanager, sla
     job = held(job_down("web", "clients"), NOBODY_CAN_TELL)
     alertmanager.post([dead_client("c1"), job])
     slack.wait_for("[WARNING] Client c1 is down (and alerts for 1 job)")
+    slack.messages.clear()  # Alertmanager may have sent the client's alert before it had taken in the job's.
 
     alertmanager.post([ended(job)])
 
