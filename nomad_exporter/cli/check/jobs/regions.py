@@ -14,7 +14,7 @@ from nomad_exporter.agents.judge.verdict import in_brackets
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import format_list
 from nomad_exporter.cli.check.failures import NO_TIME_REMEDY, is_lack_of_time
-from nomad_exporter.cli.check.reports import group_by_cluster, guess_region
+from nomad_exporter.cli.check.reports import gossiped_regions, group_by_cluster, guess_region
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Agent, RegionKey
@@ -76,14 +76,8 @@ def choose_candidates(agents: Iterable[Agent], seeds: Iterable[Seed]) -> list[Ag
 def find_unplaced(agents: Iterable[Agent], fleet: Sequence[Snapshot]) -> list[Agent]:
     """Return the ``agents`` that were not polled, and that may be the only way to a further region."""
     polled = {snapshot.agent for snapshot in fleet}
-    single = {cluster for cluster, members in group_by_cluster(fleet).items() if len(_gossiped_regions(members)) == 1}
+    single = {cluster for cluster, members in group_by_cluster(fleet).items() if len(gossiped_regions(members)) == 1}
     return [agent for agent in agents if agent not in polled and not agent.region and agent.cluster not in single]
-
-
-def _gossiped_regions(agents: Iterable[Snapshot]) -> set[str]:
-    """Return the regions that the servers among the ``agents`` know. Only they show that there is no further region."""
-    answers = filter(None, (agent[MEMBERS].answer for agent in agents))
-    return {member.region for answer in answers for member in answer.members if member.region}
 
 
 def is_server(snapshot: Snapshot) -> bool:
@@ -104,7 +98,8 @@ def _of_cluster(cluster: str, agents: Sequence[Snapshot]) -> Iterator[RegionAcce
             yield RegionAccess(region, gap=_SEVERAL_LEADERS)
         else:
             yield from (RegionAccess(region, group) for group in groups)
-    guessed_region = guess_region(agents) if _gossiped_regions(agents) else ""
+    # Without gossip, nothing shows that a silent agent belongs to one of the regions that were found.
+    guessed_region = guess_region(agents) if gossiped_regions(agents) else ""
     cut_off: dict[str, list[Snapshot]] = defaultdict(list)
     for agent in agents:
         if not _leader_of(agent):
