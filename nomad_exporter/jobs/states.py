@@ -224,8 +224,8 @@ class JobState(RowEnum):
     )
     ENDED = "ended", StateRow(
         conditions=_OK,
-        # It was stopped, it had no allocation, or it has both failed and completed allocations whose details were not
-        # read.
+        # The result is unclear if the job was stopped, had no allocation, or has both failed and completed allocations
+        # whose details were not read.
         meaning="A batch job or the last run of a periodic job has ended, and the result is unclear.",
         wait=NEVER,
         concern=None,
@@ -307,7 +307,7 @@ class JobState(RowEnum):
     )
     NOT_RUNNING = "not_running", StateRow(
         conditions=_DOWN,
-        # That includes a task group of a system job that matches no client.
+        # A system job also has this state if one of its task groups matches no client.
         meaning="A task group has no running and no starting allocation.",
         advice=_ENDED_ADVICE,
         wait=REPLACEMENT,
@@ -316,7 +316,7 @@ class JobState(RowEnum):
     )
     STARTING = "starting", StateRow(
         conditions=(Condition.STARTING,),
-        # Each is starting, waits for the restart of a task, or has not passed its checks since its start.
+        # Each allocation is starting, waits for the restart of a task, or has not passed its checks since its start.
         meaning="No allocation of a task group serves yet.",
         advice="If this lasts, read the events of the allocation. A download may be slow, or a task may keep failing.",
         wait=SLOW_START,
@@ -334,7 +334,7 @@ class JobState(RowEnum):
     # If the start takes too long, the state becomes NOT_STARTING.
     REPLACING = "replacing", StateRow(
         conditions=_DEGRADED,
-        # Without read-job, so does a system job that is starting on a node.
+        # Without read-job, a system job that is starting on a node also has this state.
         meaning="A service runs fewer allocations than it should, and all missing allocations are starting, as in a "
         "drain.",
         advice="If this lasts, read the events of the allocation. A download may be slow, or a task may keep failing.",
@@ -363,7 +363,7 @@ class JobState(RowEnum):
     )
     UNHEALTHY = "unhealthy", StateRow(
         conditions=_BY_COUNTS,
-        # Without read-job, a failed deployment looks like this.
+        # Without read-job, a job whose deployment has failed also has this state.
         meaning="Allocations did not become healthy when they started, nothing shows that they work by now, and no "
         "deployment is known.",
         advice="A deployment has probably failed. Read the checks and the logs of the unhealthy allocations.",

@@ -184,7 +184,7 @@ class DeploymentCheck:
 
 
 def _limit_yes(yes: DeploymentAnswer, survey: Survey) -> DeploymentAnswer:
-    """Return what is left of a yes, given what the ``survey`` could not read or does not monitor."""
+    """Return "unknown" if the ``survey`` has a gap, or else the yes with a note about unmonitored service checks."""
     # What was not read may be a failing check, or the same job in another region.
     if survey.gaps:
         return DeploymentAnswer(gap_report(*survey.gaps[0]))

@@ -74,7 +74,10 @@ def choose_candidates(agents: Iterable[Agent], seeds: Iterable[Seed]) -> list[Ag
 
 
 def find_unplaced(agents: Iterable[Agent], fleet: Sequence[Snapshot]) -> list[Agent]:
-    """Return the ``agents`` that were not polled, and that may be the only way to a further region."""
+    """Return the ``agents`` that must be polled too, because they may belong to a region that ``fleet`` lacks.
+
+    That is each agent without a configured region, unless gossip shows that its cluster has only one region.
+    """
     polled = {snapshot.agent for snapshot in fleet}
     single = {cluster for cluster, members in group_by_cluster(fleet).items() if len(gossiped_regions(members)) == 1}
     return [agent for agent in agents if agent not in polled and not agent.region and agent.cluster not in single]

@@ -173,7 +173,10 @@ class JobsCheck:
         return [read for read in self._reads.values() if isinstance(read, JobsRead)]
 
     def _is_ruled_out(self, access: RegionAccess) -> bool:
-        """Return whether silent agents of an unknown region do not matter, because the selected region was found."""
+        """Return whether ``access`` stands for silent agents of an unknown region, and the check can ignore them.
+
+        The check can ignore them if ``--region`` names a region that other agents reach.
+        """
         if access.agents or access.region.name != UNKNOWN_REGION:
             return False
         selected = RegionKey(access.region.cluster, self._jobs.region)
